@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use spdx::{Expression, ParseMode};
 
-use crate::tidy::Report;
+use crate::tidy::TidyReport;
 
 /// Permissive licences, which add no duty to a program under Apache-2.0 but to keep their notices.
 const LICENCES: &[&str] = &[
@@ -28,7 +28,7 @@ const REGISTRY: &str = "registry+https://github.com/rust-lang/crates.io-index";
 const TARGETS: [&str; 2] = ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"];
 
 /// Checks the crates of `Cargo.lock`.
-pub(crate) fn check(root: &Path, report: &mut Report) -> Result<()> {
+pub(crate) fn check(root: &Path, report: &mut TidyReport) -> Result<()> {
     let output = Command::new(std::env::var_os("CARGO").context("run it as `cargo xtask`")?)
         .args([
             "metadata",

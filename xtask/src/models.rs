@@ -9,17 +9,17 @@ use heck::ToSnakeCase;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::tidy::Tree;
+use crate::tidy::SourceTree;
 
 const WIDTH: usize = 120;
 
 /// A service's `model.toml`: which of AWS's operations and request parameters to generate code for.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Choices {
+struct ModelConfig {
     /// The service's API models, as subfolders of botocore's `data` folder.
     models: Vec<String>,
-    members: Members,
+    members: ParameterCodegen,
     /// Request parameters whose values stay out of audit records, besides those that the model calls sensitive.
     #[serde(default)]
     hidden: Vec<String>,
@@ -36,14 +36,14 @@ struct Choices {
 /// The code that is generated for request parameters.
 #[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum Members {
+enum ParameterCodegen {
     Typed,
     Names,
 }
 
 /// Writes all files, or with `only_checks` fails if one would change. `data` is botocore's folder of models.
 pub(crate) fn write(root: &Path, data: &Path, only_checks: bool) -> Result<()> {
-    for file in Tree::read(root)?.ending("model.toml") {
+    for file in SourceTree::read(root)?.ending("model.toml") {
         let code =
             generate(&toml::from_str(&file.text)?, data).with_context(|| file.path.clone())?;
         let path = root.join(&file.path).with_extension("rs");
@@ -66,7 +66,7 @@ fn load(folder: &Path) -> Result<Value> {
     Ok(serde_json::from_str(&text)?)
 }
 
-fn generate(choices: &Choices, data: &Path) -> Result<String> {
+fn generate(choices: &ModelConfig, data: &Path) -> Result<String> {
     let models = choices
         .models
         .iter()
@@ -119,11 +119,11 @@ fn generate(choices: &Choices, data: &Path) -> Result<String> {
             .with_context(|| format!("no member {name}"))?;
     }
     let members = match choices.members {
-        Members::Names => format!(
+        ParameterCodegen::Names => format!(
             "quorate_wire::member_names! {{\n{}",
             wrapped(&Vec::from_iter(types.into_keys()).join(" "))
         ),
-        Members::Typed => input(types, &choices.refused)?,
+        ParameterCodegen::Typed => input(types, &choices.refused)?,
     };
     Ok(format!("{code}}}\n\n{members}}}\n"))
 }

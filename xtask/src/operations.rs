@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use crate::tidy::{Report, Tree};
+use crate::tidy::{SourceTree, TidyReport};
 
 const PAGE: &str = "docs/reference/operations.md";
 const WIDTH: usize = 120;
@@ -72,12 +72,12 @@ const SERVICES: &[(&str, &[&str])] = &[
 
 /// Writes `docs/reference/operations.md`.
 pub(crate) fn write(root: &Path) -> Result<()> {
-    let page = page(&Tree::read(root)?);
+    let page = page(&SourceTree::read(root)?);
     fs::write(root.join(PAGE), page).with_context(|| format!("cannot write {PAGE}"))
 }
 
 /// Checks that `docs/reference/operations.md` matches the code.
-pub(crate) fn check(tree: &Tree, report: &mut Report) {
+pub(crate) fn check(tree: &SourceTree, report: &mut TidyReport) {
     let there = tree.ending(PAGE).next().map(|file| file.text.as_str());
     if there != Some(page(tree).as_str()) {
         report.error(
@@ -87,7 +87,7 @@ pub(crate) fn check(tree: &Tree, report: &mut Report) {
     }
 }
 
-fn page(tree: &Tree) -> String {
+fn page(tree: &SourceTree) -> String {
     let mut page = String::from(HEAD);
     for (service, paths) in SERVICES {
         let files = paths.iter().flat_map(|path| tree.ending(path));
@@ -166,11 +166,11 @@ mod tests {
             "crates/services/rds-api/src/dispatch.rs",
             "\"CreateA\" => a,\n",
         );
-        let right = page(&Tree::of(&[code]));
+        let right = page(&SourceTree::of(&[code]));
         assert!(right.contains("## RDS\n\nCreateA\n"));
         for (text, errors) in [(right.as_str(), 0), ("# API operations\n", 1)] {
-            let mut report = Report::default();
-            check(&Tree::of(&[code, (PAGE, text)]), &mut report);
+            let mut report = TidyReport::default();
+            check(&SourceTree::of(&[code, (PAGE, text)]), &mut report);
             assert_eq!(report.errors().len(), errors);
         }
     }

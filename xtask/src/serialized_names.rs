@@ -13,7 +13,7 @@ use serde_derive_internals::attr::TagType;
 use serde_derive_internals::{Ctxt, Derive};
 use syn::{Attribute, DeriveInput, Item, Meta};
 
-use crate::tidy::{Report, Tree};
+use crate::tidy::{SourceTree, TidyReport};
 
 const LIST: &str = "xtask/serialized-names.toml";
 const HEAD: &str = "\
@@ -22,16 +22,17 @@ const HEAD: &str = "\
 ";
 
 /// The serialized names by crate and type. Types of one crate that share a name share an entry.
-type Names = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
+type SerializedNames = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
 
 /// Adds the code's new names to the list.
 pub(crate) fn write(root: &Path) -> Result<()> {
     let path = root.join(LIST);
-    fs::write(path, extended(&Tree::read(root)?)?).with_context(|| format!("cannot write {LIST}"))
+    fs::write(path, extended(&SourceTree::read(root)?)?)
+        .with_context(|| format!("cannot write {LIST}"))
 }
 
 /// Reports each listed name that the code has lost, and whether the list lacks new ones.
-pub(crate) fn check(tree: &Tree, report: &mut Report) -> Result<()> {
+pub(crate) fn check(tree: &SourceTree, report: &mut TidyReport) -> Result<()> {
     let listed = listed(tree)?;
     let declared = declared(tree)?;
     for lost in missing(&listed, &declared) {
@@ -47,7 +48,7 @@ pub(crate) fn check(tree: &Tree, report: &mut Report) -> Result<()> {
 }
 
 /// The entries of `wanted` that `present` lacks, as `crate::Type.name`.
-fn missing(wanted: &Names, present: &Names) -> Vec<String> {
+fn missing(wanted: &SerializedNames, present: &SerializedNames) -> Vec<String> {
     let mut missing = Vec::new();
     for (krate, types) in wanted {
         for (type_name, names) in types {
@@ -62,7 +63,7 @@ fn missing(wanted: &Names, present: &Names) -> Vec<String> {
 }
 
 /// The text of the list, with the code's names added.
-fn extended(tree: &Tree) -> Result<String> {
+fn extended(tree: &SourceTree) -> Result<String> {
     let mut all = listed(tree)?;
     for (krate, types) in declared(tree)? {
         let known = all.entry(krate).or_default();
@@ -73,13 +74,13 @@ fn extended(tree: &Tree) -> Result<String> {
     Ok(format!("{HEAD}\n{}", toml::to_string(&all)?))
 }
 
-fn listed(tree: &Tree) -> Result<Names> {
+fn listed(tree: &SourceTree) -> Result<SerializedNames> {
     let text = tree.ending(LIST).next().map_or("", |file| &file.text);
     toml::from_str(text).with_context(|| format!("cannot parse {LIST}"))
 }
 
-fn declared(tree: &Tree) -> Result<Names> {
-    let mut all = Names::new();
+fn declared(tree: &SourceTree) -> Result<SerializedNames> {
+    let mut all = SerializedNames::new();
     for file in tree.ending(".rs").filter(|file| !file.is_test()) {
         let Some(krate) = crate_of(&file.path).filter(|_| mentions_serde(&file.text)) else {
             continue;
@@ -169,13 +170,13 @@ mod tests {
         enum Plan { InPlace { since: u64 } }
         struct Private { count: u8 }"#;
 
-    fn tree_after(from: &str, to: &str) -> Tree {
-        let list = extended(&Tree::of(&[(SOURCE, RELEASED)])).unwrap();
-        Tree::of(&[(SOURCE, &RELEASED.replace(from, to)), (LIST, &list)])
+    fn tree_after(from: &str, to: &str) -> SourceTree {
+        let list = extended(&SourceTree::of(&[(SOURCE, RELEASED)])).unwrap();
+        SourceTree::of(&[(SOURCE, &RELEASED.replace(from, to)), (LIST, &list)])
     }
 
-    fn findings(tree: &Tree) -> String {
-        let mut report = Report::default();
+    fn findings(tree: &SourceTree) -> String {
+        let mut report = TidyReport::default();
         check(tree, &mut report).unwrap();
         report.to_string()
     }

@@ -18,11 +18,11 @@ use serde_json::json;
 use tokio::net::TcpStream;
 
 use quorate_base::UnixMillis;
-use quorate_wire::sigv4::{RequestTime, Scope, Secret, SignedRequest, sign};
+use quorate_wire::sigv4::{CredentialScope, RequestTime, SecretAccessKey, SignedRequest, sign};
 
 /// The operation to benchmark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Op {
+enum BenchmarkOperation {
     /// PutItem of a random item.
     Put,
     /// GetItem with ConsistentRead.
@@ -40,7 +40,7 @@ enum Op {
 }
 
 #[derive(Debug, Parser)]
-struct Arguments {
+struct LoadArgs {
     /// The host and port of the DynamoDB endpoint.
     #[arg(long)]
     endpoint: SocketAddr,
@@ -53,7 +53,7 @@ struct Arguments {
     #[arg(long, default_value = "bench")]
     table: String,
     #[arg(long, value_enum)]
-    op: Op,
+    op: BenchmarkOperation,
     /// Connections, each with one request under way.
     #[arg(long, default_value_t = 16)]
     connections: usize,
@@ -73,14 +73,14 @@ struct Arguments {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
-    let arguments = std::sync::Arc::new(Arguments::parse());
+    let arguments = std::sync::Arc::new(LoadArgs::parse());
     let begin = Instant::now() + Duration::from_secs(u64::from(!arguments.fill));
     let end = begin + Duration::from_secs(arguments.seconds);
     let mut clients = tokio::task::JoinSet::new();
     for at in 0..arguments.connections {
         let arguments = arguments.clone();
         clients.spawn(async move {
-            let mut client = Client::connect(&arguments).await?;
+            let mut client = LoadConnection::connect(&arguments).await?;
             client.run(&arguments, at as u64, begin, end).await
         });
     }
@@ -114,31 +114,31 @@ async fn main() -> anyhow::Result<()> {
 }
 
 /// One connection.
-struct Client {
+struct LoadConnection {
     connection: SendRequest<Full<Bytes>>,
     host: HeaderValue,
     access_key: String,
-    secret: Secret,
+    secret: SecretAccessKey,
 }
 
-impl Client {
-    async fn connect(arguments: &Arguments) -> anyhow::Result<Client> {
+impl LoadConnection {
+    async fn connect(arguments: &LoadArgs) -> anyhow::Result<LoadConnection> {
         let stream = TcpStream::connect(arguments.endpoint).await?;
         stream.set_nodelay(true)?;
         let (connection, driver) = http1::handshake(TokioIo::new(stream)).await?;
         tokio::spawn(driver);
-        Ok(Client {
+        Ok(LoadConnection {
             connection,
             host: HeaderValue::from_str(&arguments.endpoint.to_string())?,
             access_key: std::env::var("AWS_ACCESS_KEY_ID").context("AWS_ACCESS_KEY_ID")?,
-            secret: Secret::new(std::env::var("AWS_SECRET_ACCESS_KEY")?),
+            secret: SecretAccessKey::new(std::env::var("AWS_SECRET_ACCESS_KEY")?),
         })
     }
 
     /// Sends requests until the deadline. Returns the measured latencies in microseconds, and the number of failures.
     async fn run(
         &mut self,
-        arguments: &Arguments,
+        arguments: &LoadArgs,
         client: u64,
         begin: Instant,
         end: Instant,
@@ -167,7 +167,7 @@ impl Client {
             };
             next += arguments.connections as u64;
             let op = if arguments.fill {
-                Op::Put
+                BenchmarkOperation::Put
             } else {
                 arguments.op
             };
@@ -182,14 +182,19 @@ impl Client {
         }
     }
 
-    async fn ask(&mut self, op: Op, arguments: &Arguments, item: u64) -> anyhow::Result<bool> {
+    async fn ask(
+        &mut self,
+        op: BenchmarkOperation,
+        arguments: &LoadArgs,
+        item: u64,
+    ) -> anyhow::Result<bool> {
         let (service, target, body) = question(op, arguments, item);
         let at = RequestTime::from_unix_seconds(i64::try_from(UnixMillis::now().0 / 1_000)?);
         let date = at.to_basic();
         let mut headers = HeaderMap::new();
         headers.insert("host", self.host.clone());
         headers.insert("x-amz-date", HeaderValue::from_str(&date)?);
-        let content = if op == Op::Floor {
+        let content = if op == BenchmarkOperation::Floor {
             "application/x-www-form-urlencoded"
         } else {
             "application/x-amz-json-1.0"
@@ -198,7 +203,7 @@ impl Client {
         if let Some(target) = target {
             headers.insert("x-amz-target", HeaderValue::from_str(&target)?);
         }
-        let scope = Scope {
+        let scope = CredentialScope {
             access_key: self.access_key.clone(),
             day: date[..8].to_owned(),
             region: arguments.region.clone(),
@@ -227,7 +232,11 @@ impl Client {
 }
 
 /// The service, the target header and the body of a request.
-fn question(op: Op, arguments: &Arguments, item: u64) -> (&'static str, Option<String>, String) {
+fn question(
+    op: BenchmarkOperation,
+    arguments: &LoadArgs,
+    item: u64,
+) -> (&'static str, Option<String>, String) {
     let table = &arguments.table;
     let key = json!({"pk": {"S": format!("c{}", item / 20)}, "sk": {"N": (item % 20).to_string()}});
     let counter = |pk: String| {
@@ -237,7 +246,7 @@ fn question(op: Op, arguments: &Arguments, item: u64) -> (&'static str, Option<S
         })
     };
     let (name, body) = match op {
-        Op::Put => {
+        BenchmarkOperation::Put => {
             let mut whole = key;
             // Use a random payload: an identical put changes nothing, and a repeated letter compresses too well.
             let mut noise = vec![0; arguments.bytes / 2];
@@ -245,21 +254,21 @@ fn question(op: Op, arguments: &Arguments, item: u64) -> (&'static str, Option<S
             whole["payload"] = json!({"S": hex::encode(noise)});
             ("PutItem", json!({"TableName": table, "Item": whole}))
         }
-        Op::GetStrong => (
+        BenchmarkOperation::GetStrong => (
             "GetItem",
             json!({"TableName": table, "Key": key, "ConsistentRead": true}),
         ),
-        Op::GetEventual => ("GetItem", json!({"TableName": table, "Key": key})),
-        Op::UpdateHot => ("UpdateItem", counter(String::from("hot"))),
-        Op::UpdateMany => ("UpdateItem", counter(format!("counter{item}"))),
-        Op::Query => (
+        BenchmarkOperation::GetEventual => ("GetItem", json!({"TableName": table, "Key": key})),
+        BenchmarkOperation::UpdateHot => ("UpdateItem", counter(String::from("hot"))),
+        BenchmarkOperation::UpdateMany => ("UpdateItem", counter(format!("counter{item}"))),
+        BenchmarkOperation::Query => (
             "Query",
             json!({
                 "TableName": table, "KeyConditionExpression": "pk = :pk", "Limit": 20,
                 "ExpressionAttributeValues": {":pk": {"S": format!("c{}", item / 20)}},
             }),
         ),
-        Op::Floor => {
+        BenchmarkOperation::Floor => {
             let form = "Action=GetCallerIdentity&Version=2011-06-15";
             return ("sts", None, form.to_owned());
         }

@@ -4,16 +4,18 @@ use std::sync::Arc;
 
 use quorate_base::RegionName;
 use quorate_control::Catalog;
-use quorate_iam::{Enforcement, Gate, IamService, StsService};
+use quorate_iam::{Authorizer, IamService, PolicyEnforcement, StsService};
 use quorate_installation::config::Config;
-use quorate_installation::reach::GatewayRegion;
-use quorate_wire::service::Service;
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_wire::service::AwsService;
 
-pub(crate) fn gate(regions: Vec<(RegionName, Catalog)>, config: &Config) -> Arc<Gate> {
-    let owners = Arc::new(crate::owners::LinkedOwners::new(&regions));
-    Gate::start(
+pub(crate) fn gate(regions: Vec<(RegionName, Catalog)>, config: &Config) -> Arc<Authorizer> {
+    let owners = Arc::new(crate::resource_owner_lookup::CrossRegionOwnerLookup::new(
+        &regions,
+    ));
+    Authorizer::start(
         regions,
-        config.policies.unwrap_or(Enforcement::Enforce),
+        config.policies.unwrap_or(PolicyEnforcement::Enforce),
         config.audit_data_events,
         Some(owners),
     )
@@ -21,12 +23,17 @@ pub(crate) fn gate(regions: Vec<(RegionName, Catalog)>, config: &Config) -> Arc<
 
 /// Adds IAM, STS and CloudTrail to a gateway's services, and returns the gate that authorizes every call.
 pub(crate) fn add_services(
-    services: &mut Vec<Arc<dyn Service>>,
+    services: &mut Vec<Arc<dyn AwsService>>,
     regions: &[GatewayRegion],
     config: &Config,
-) -> Arc<Gate> {
+) -> Arc<Authorizer> {
     let is_for_tests = config.is_for_tests;
-    if !is_for_tests && matches!(config.policies, Some(Enforcement::Log | Enforcement::Off)) {
+    if !is_for_tests
+        && matches!(
+            config.policies,
+            Some(PolicyEnforcement::Log | PolicyEnforcement::Off)
+        )
+    {
         tracing::warn!("the setting `policies` is not \"enforce\", so every key may do everything");
     }
     let gate = gate(

@@ -5,23 +5,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use quorate_elasticache::agent::CacheLogs;
-use quorate_region::transport::Router;
+use quorate_elasticache::agent::CacheLogReader;
+use quorate_region::transport::RpcRouter;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use quorate_archive::Archive;
-use quorate_control::{Catalog, DiskStamper, Lease, OnEnd};
+use quorate_control::{Catalog, DiskRollbackDetector, Lease, NodeExitCallback};
 use quorate_installation::config::Config;
-use quorate_installation::layout::Layout;
-use quorate_metrics::Recorder;
-use quorate_region::EngineIssuer;
+use quorate_installation::layout::DataFolder;
+use quorate_metrics::MetricRecorder;
+use quorate_region::EngineCertificateIssuer;
 use quorate_volume::SegmentHost;
 
+use crate::disk_rollback::needs_stamps;
 use crate::engines::{HostEngines, follow_engines};
 use crate::node_context::NodeContext;
-use crate::older_disk::needs_stamps;
-use crate::threads::Threads;
+use crate::threads::ThreadPool;
 
 /// Instances and caches are large, so they are scrubbed less often than a node's own stores: by default every sixth day.
 const SCRUB_PERIODS_OF_ENGINES: u32 = 6;
@@ -35,37 +35,37 @@ pub(crate) struct AgentParts<'a> {
     pub(crate) lease: &'a Lease,
     pub(crate) archive: Option<&'a Archive>,
     pub(crate) engines: &'a HostEngines,
-    pub(crate) recorder: &'a Recorder,
+    pub(crate) recorder: &'a MetricRecorder,
 }
 
 /// A node's RDS, Aurora and cache agents, with the thread pools that they run on.
-pub(crate) struct Agents {
+pub(crate) struct NodeAgents {
     rds: Arc<quorate_rds_agent::AgentHost>,
-    aurora: Arc<quorate_aurora::agent::AuroraHost>,
+    aurora: Arc<quorate_aurora::agent::AuroraAgentHost>,
     caches: Arc<quorate_elasticache::agent::AgentHost>,
     insights: quorate_insights::InsightsRegion,
-    threads: Threads,
+    threads: ThreadPool,
     /// A separate thread pool for cluster members, whose file I/O on volumes may block indefinitely.
-    member_threads: Threads,
+    member_threads: ThreadPool,
 }
 
-impl Agents {
+impl NodeAgents {
     pub(crate) fn new(
         rds: Arc<quorate_rds_agent::AgentHost>,
-        aurora: Arc<quorate_aurora::agent::AuroraHost>,
+        aurora: Arc<quorate_aurora::agent::AuroraAgentHost>,
         caches: Arc<quorate_elasticache::agent::AgentHost>,
         parts: &AgentParts<'_>,
-        router: &mut Router,
-    ) -> std::io::Result<Agents> {
+        router: &mut RpcRouter,
+    ) -> std::io::Result<NodeAgents> {
         quorate_insights::route_sessions(&rds, router);
-        crate::log_exports::route(rds.clone(), CacheLogs::new(caches.clone()), router);
-        Ok(Agents {
+        crate::log_exports::route(rds.clone(), CacheLogReader::new(caches.clone()), router);
+        Ok(NodeAgents {
             insights: crate::monitoring::insights_on_node(parts),
             rds,
             aurora,
             caches,
-            threads: Threads::start("agents")?,
-            member_threads: Threads::start("members")?,
+            threads: ThreadPool::start("agents")?,
+            member_threads: ThreadPool::start("members")?,
         })
     }
 
@@ -89,7 +89,7 @@ impl Agents {
     }
 
     /// Returns a callback for the exit of another node's process. It alerts this node's agents, and then calls `next`.
-    pub(crate) fn on_end(&self, next: OnEnd) -> OnEnd {
+    pub(crate) fn on_end(&self, next: NodeExitCallback) -> NodeExitCallback {
         let polling = self.rds.lease.polling().clone();
         Arc::new(move |node| {
             polling.alert(node);
@@ -100,7 +100,7 @@ impl Agents {
     /// Runs the agents, which start and supervise the node's engines, until `stop`.
     pub(crate) async fn run(
         &self,
-        stamper: DiskStamper,
+        stamper: DiskRollbackDetector,
         stop: &CancellationToken,
     ) -> anyhow::Result<()> {
         self.caches.set_disk_timeline(stamper.timeline());
@@ -134,7 +134,7 @@ fn enable_limits(folder: &Path) {
     if let Some(why) = &why {
         tracing::info!(%why, "engines run without CPU and memory limits");
     }
-    if let Err(error) = std::fs::write(Layout::limits_note(folder), why.unwrap_or_default()) {
+    if let Err(error) = std::fs::write(DataFolder::limits_note(folder), why.unwrap_or_default()) {
         tracing::warn!(%error, "the doctor will not know whether limits apply");
     }
 }
@@ -158,7 +158,7 @@ pub(crate) fn rds_agent(
         storage_gib_bytes: config.storage_gib_bytes,
         scrub_every: Duration::from_millis(config.scrub_every_ms) * SCRUB_PERIODS_OF_ENGINES,
     };
-    let logins = quorate_rds_agent::Logins::open(
+    let logins = quorate_rds_agent::IamTokenVerifier::open(
         &engines.account,
         config.endpoint_address,
         config.further_names(),
@@ -188,8 +188,8 @@ pub(crate) fn aurora_agent(
     segments: &Arc<SegmentHost>,
     own: &NodeContext,
     archive: Option<Archive>,
-) -> Arc<quorate_aurora::agent::AuroraHost> {
-    let agent = quorate_aurora::agent::AuroraConfig {
+) -> Arc<quorate_aurora::agent::AuroraAgentHost> {
+    let agent = quorate_aurora::agent::AuroraAgentConfig {
         folder: folder.join("clusters"),
         transfers: folder.join("cluster-transfers"),
         backup_every: Duration::from_millis(config.aurora_backup_every_ms),
@@ -202,7 +202,7 @@ pub(crate) fn aurora_agent(
     let rds = rds.clone();
     let segments = segments.clone();
     let caller = own.caller.clone();
-    let host = quorate_aurora::agent::AuroraHost::new(agent, rds, segments, caller, archive);
+    let host = quorate_aurora::agent::AuroraAgentHost::new(agent, rds, segments, caller, archive);
     Arc::new(host)
 }
 
@@ -243,7 +243,7 @@ fn login_check(parts: &AgentParts<'_>) -> quorate_wire::sigv4::token::LoginCheck
     crate::access::gate(vec![(region, parts.catalog.clone())], parts.config).login_check()
 }
 
-fn issuer(own: &NodeContext) -> anyhow::Result<EngineIssuer> {
+fn issuer(own: &NodeContext) -> anyhow::Result<EngineCertificateIssuer> {
     own.identity
         .engine_issuer()
         .context("a node's identity signs its engines' certificates")

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_archive::{Archive, ArchiveConfig, ArchiveError};
 use quorate_control::Lease;
 use quorate_installation::config::Config;
-use quorate_rds::model::ArchiveReport;
+use quorate_rds::model::ArchiveHealthReport;
 
 /// The intervals between checks of the backup archive: while it works, and while it fails.
 const CHECK_EVERY: Duration = Duration::from_secs(600);
@@ -43,8 +43,8 @@ pub(crate) async fn report_archive(archive: Result<Archive, String>, lease: Leas
         };
         last.clone_from(&trouble);
         let report =
-            serde_json::to_vec(&ArchiveReport { trouble }).expect("a report is plain data");
-        lease.observe(ArchiveReport::KEY, Some(report));
+            serde_json::to_vec(&ArchiveHealthReport { trouble }).expect("a report is plain data");
+        lease.observe(ArchiveHealthReport::KEY, Some(report));
         tokio::time::sleep(pause).await;
     }
 }

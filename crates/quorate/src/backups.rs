@@ -2,13 +2,13 @@
 
 use serde::Serialize;
 
-use quorate_backup::Restorable;
+use quorate_backup::RestorableRange;
 use quorate_base::{RegionName, UnixMillis};
-use quorate_control::{Catalog, Stored};
+use quorate_control::{Catalog, StoredRecord};
 use quorate_dynamodb::model::{
-    Backup, BackupKind, BackupState, FailedRestore, Filling, TableRecord,
+    Backup, BackupKind, BackupState, FailedRestore, InitialItemsSource, TableRecord,
 };
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_rds::clusters::backup as cluster_backup;
 use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot};
 use quorate_rds::decide::backup::{automated_of, restorable_to};
@@ -34,7 +34,12 @@ pub(crate) struct BackupRow {
 }
 
 impl BackupRow {
-    fn new(region: &RegionName, id: String, engine: String, stretches: &[Restorable]) -> BackupRow {
+    fn new(
+        region: &RegionName,
+        id: String,
+        engine: String,
+        stretches: &[RestorableRange],
+    ) -> BackupRow {
         BackupRow {
             region: region.clone(),
             id,
@@ -59,7 +64,7 @@ async fn of_tables(region: &RegionName, catalog: &Catalog) -> anyhow::Result<Vec
         ..BackupRow::new(region, id, String::from("dynamodb"), &[])
     };
     let mut rows = Vec::new();
-    for Stored { record, .. } in catalog.list::<Backup>().await? {
+    for StoredRecord { record, .. } in catalog.list::<Backup>().await? {
         let goes_on =
             record.state == BackupState::Open && matches!(record.kind, BackupKind::Continuous(_));
         let (earliest, latest) = goes_on.then(|| record.window(UnixMillis::now())).unzip();
@@ -72,15 +77,15 @@ async fn of_tables(region: &RegionName, catalog: &Catalog) -> anyhow::Result<Vec
             });
         }
     }
-    for Stored { id, record, .. } in catalog.list::<TableRecord>().await? {
-        if let Some(Filling::Restore {
+    for StoredRecord { id, record, .. } in catalog.list::<TableRecord>().await? {
+        if let Some(InitialItemsSource::Restore {
             trouble: Some(why), ..
         }) = record.filling
         {
             rows.push(row(id, Some(format!("the restore is not finished: {why}"))));
         }
     }
-    for Stored { id, record, .. } in catalog.list::<FailedRestore>().await? {
+    for StoredRecord { id, record, .. } in catalog.list::<FailedRestore>().await? {
         rows.push(row(
             id,
             Some(format!("the restore has failed: {}", record.why)),
@@ -94,8 +99,8 @@ pub(crate) async fn rows(region: &GatewayRegion) -> anyhow::Result<Vec<BackupRow
     let now = UnixMillis::now();
     let mut rows = Vec::new();
     let catalog = region.remote.catalog();
-    let snapshots: Vec<Stored<Snapshot>> = catalog.list().await?;
-    for Stored { id, record, .. } in catalog.list::<Instance>().await? {
+    let snapshots: Vec<StoredRecord<Snapshot>> = catalog.list().await?;
+    for StoredRecord { id, record, .. } in catalog.list::<Instance>().await? {
         let log = catalog.view().read::<InstanceBackup>(&record.resource_id)?;
         let log = log.map(|log| log.record).unwrap_or_default();
         let own = automated_of(&snapshots, &record.resource_id);
@@ -113,8 +118,8 @@ pub(crate) async fn rows(region: &GatewayRegion) -> anyhow::Result<Vec<BackupRow
             )
         });
     }
-    let snapshots: Vec<Stored<ClusterSnapshot>> = catalog.list().await?;
-    for Stored { id, record, .. } in catalog.list::<Cluster>().await? {
+    let snapshots: Vec<StoredRecord<ClusterSnapshot>> = catalog.list().await?;
+    for StoredRecord { id, record, .. } in catalog.list::<Cluster>().await? {
         let log = catalog.view().read::<ClusterBackup>(&record.resource_id)?;
         let log = log.map(|log| log.record);
         let stretches = cluster_backup::restorable_to(&record, log.as_ref(), &snapshots, now);

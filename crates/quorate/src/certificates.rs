@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 use quorate_control::{api_name, key_of};
 use quorate_gateway::front_door::ListenerTls;
 use quorate_installation::config::Config;
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_installation::tls::CertificateFiles;
 use quorate_network::ApiAddress;
 use quorate_region::api_certificate;

@@ -21,8 +21,8 @@ use clap::{Args, Parser, Subcommand};
 use tracing_subscriber::EnvFilter;
 
 use quorate_base::{RegionName, ZoneName};
-use quorate_installation::layout::Layout;
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::layout::DataFolder;
+use quorate_installation::region_clients::GatewayRegion;
 
 use crate::commands;
 
@@ -30,17 +30,21 @@ pub(crate) use access::{AuditArgs, CreateKeyArgs};
 pub(crate) use connect::ConnectArgs;
 pub(crate) use copies::{CopiesArgs, ScrubArgs};
 pub(crate) use drill::{
-    CalmArgs, DrillArgs, DrillCommand, DynamoDbDrillArgs, GlobalDrillArgs, MultiAzArgs,
+    CalmDrillArgs, DrillArgs, DrillCommand, DynamoDbDrillArgs, GlobalDrillArgs, MultiAzArgs,
     RegionDrillArgs,
 };
-pub(crate) use engine::{AddArgs, AddedName, EngineArgs, EngineCommand, EngineOptions};
+pub(crate) use engine::{
+    EngineAddArgs, EngineArgs, EngineCommand, EngineNameAndVersion, EngineOptions,
+};
 pub(crate) use host::{ConsoleArgs, DoctorArgs, GreetArgs, WaitArgs};
-pub(crate) use link::{LinkCommand, LinkEnds};
-pub(crate) use network::{EndpointsCommand, GroupOption, MoveArgs, SecurityGroupCommand};
+pub(crate) use link::{LinkCommand, RegionPairArgs};
+pub(crate) use network::{
+    EndpointsCommand, EndpointsMoveArgs, SecurityGroupCommand, SecurityGroupOption,
+};
 pub(crate) use prove::ProveArgs;
 pub(crate) use recovery::{BackupsArgs, RestoreArgs};
-pub(crate) use region::{AdminOptions, ProcessOption, RegionArgs, RegionCommand};
-pub(crate) use serve::{GatewayArgs, HostArgs, NodeArgs, Publish, UpArgs};
+pub(crate) use region::{RegionAdminOptions, RegionArgs, RegionCommand, TokenHolderOption};
+pub(crate) use serve::{GatewayArgs, HostArgs, NodeArgs, PublishPorts, UpArgs};
 pub(crate) use top::TopArgs;
 
 /// AWS's database services on your own machines, with the replication done for real.
@@ -48,12 +52,12 @@ pub(crate) use top::TopArgs;
 #[command(name = "quorate", version, propagate_version = true)]
 pub(crate) struct Cli {
     #[command(subcommand)]
-    command: Command,
+    command: CliCommand,
 }
 
 /// Which folder a command works on.
 #[derive(Debug, Clone, Args)]
-pub(crate) struct DataOption {
+pub(crate) struct DataFolderOption {
     /// Data folder [default: /var/lib/quorate for root, else quorate in the XDG data folder]
     #[arg(long, env = "QUORATE_DATA", value_name = "DIR")]
     pub(crate) data: Option<PathBuf>,
@@ -62,23 +66,23 @@ pub(crate) struct DataOption {
     pub(crate) test: bool,
 }
 
-impl DataOption {
-    pub(crate) fn layout(&self) -> anyhow::Result<Layout> {
+impl DataFolderOption {
+    pub(crate) fn layout(&self) -> anyhow::Result<DataFolder> {
         if self.test && self.data.is_none() {
             return quorate_installation::test_folder::find_temporary();
         }
-        Layout::new(self.data.clone())
+        DataFolder::new(self.data.clone())
     }
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
+enum CliCommand {
     /// Run regions of three zones and a gateway on this machine, until Ctrl-C
     Up(UpArgs),
     /// Remove all resources of a region in test mode, and run its scripts again
-    Reset(DataOption),
+    Reset(DataFolderOption),
     /// Succeed if the API is ready; for health checks
-    Health(DataOption),
+    Health(DataFolderOption),
     /// Check this machine: engines, /dev/fuse, privileges, disk, ports and clocks, each with its remedy
     Doctor(DoctorArgs),
     /// Print and open a one-time link to the console, which shows the region live in a browser
@@ -164,7 +168,7 @@ enum Command {
 #[derive(Debug, Args)]
 pub(crate) struct ShowArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Only this region
     #[arg(long, value_name = "NAME")]
     pub(crate) region: Option<RegionName>,
@@ -211,7 +215,7 @@ pub(crate) enum VolumeCommand {
 #[derive(Debug, Args)]
 pub(crate) struct EnvArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Print the provider block for Terraform and OpenTofu
     #[arg(long)]
     pub(crate) terraform: bool,
@@ -249,7 +253,7 @@ pub(crate) enum ZoneCommand {
 #[derive(Debug, Args)]
 pub(crate) struct ZoneListArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
@@ -261,7 +265,7 @@ pub(crate) struct ZoneNameArgs {
     /// The zone, as in us-east-1a
     pub(crate) zone: ZoneName,
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
@@ -273,7 +277,7 @@ pub(crate) struct LogsArgs {
     /// A node (us-east-1a-1), a DB instance, a DB cluster or a cache [default: all nodes]
     pub(crate) of: Option<String>,
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Lines from the end of each log
     #[arg(long, short = 'n', value_name = "N", default_value_t = 50)]
     pub(crate) lines: usize,
@@ -322,7 +326,7 @@ pub(crate) enum KeysCommand {
 #[derive(Debug, Args)]
 pub(crate) struct CaArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// The region whose certificate to print [default: the first]
     #[arg(long, value_name = "NAME")]
     pub(crate) region: Option<RegionName>,
@@ -332,10 +336,10 @@ pub(crate) struct CaArgs {
 #[derive(Debug, Args)]
 pub(crate) struct DnsArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Make this host resolve the names [default: by systemd-resolved where it runs, else by /etc/hosts]
     #[arg(long, value_name = "HOW", num_args = 0..=1, require_equals = true)]
-    pub(crate) install: Option<Option<DnsWay>>,
+    pub(crate) install: Option<Option<DnsMechanism>>,
     /// Undo --install
     #[arg(long, conflicts_with = "install")]
     pub(crate) remove: bool,
@@ -343,7 +347,7 @@ pub(crate) struct DnsArgs {
 
 /// The mechanism by which a host resolves endpoints' DNS names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum DnsWay {
+pub(crate) enum DnsMechanism {
     /// systemd-resolved asks the gateway
     Resolved,
     /// Lines in /etc/hosts, which the gateway keeps up to date
@@ -358,8 +362,8 @@ pub(crate) fn run() -> ExitCode {
     let filter =
         EnvFilter::try_from_env("QUORATE_LOG").unwrap_or_else(|_| default_filter(&cli.command));
     let log = crate::logging::start(filter);
-    if matches!(cli.command, Command::Up(_) | Command::Gateway(_)) {
-        crate::priority::claim_share_as_service();
+    if matches!(cli.command, CliCommand::Up(_) | CliCommand::Gateway(_)) {
+        crate::cpu_priority::claim_share_as_service();
     }
     let runtime = match tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -385,59 +389,59 @@ pub(crate) fn run() -> ExitCode {
 }
 
 /// The default log filter: servers log their activity, other commands only problems.
-fn default_filter(command: &Command) -> EnvFilter {
+fn default_filter(command: &CliCommand) -> EnvFilter {
     EnvFilter::new(match command {
-        Command::Host(_) => {
+        CliCommand::Host(_) => {
             "info,openraft=off,quorate_region::transport=warn,quorate_gateway=warn,fjall=warn,lsm_tree=warn"
         }
-        Command::Node(_) => {
+        CliCommand::Node(_) => {
             "info,openraft=off,quorate_region::transport=warn,fjall=warn,lsm_tree=warn"
         }
-        Command::Up(_) | Command::Gateway(_) => {
+        CliCommand::Up(_) | CliCommand::Gateway(_) => {
             "warn,openraft=error,quorate::journal=info,quorate_proxy=info,quorate_proxies=info"
         }
         _ => "error",
     })
 }
 
-async fn dispatch(command: Command) -> anyhow::Result<ExitCode> {
+async fn dispatch(command: CliCommand) -> anyhow::Result<ExitCode> {
     match command {
-        Command::Up(args) => crate::up::run_up(args).await?,
-        Command::Reset(data) => commands::reset(data).await?,
-        Command::Health(data) => commands::health(data).await?,
-        Command::Host(args) => commands::host(args).await?,
-        Command::Doctor(args) => return commands::doctor(args).await,
-        Command::Console(args) => commands::console(args).await?,
-        Command::Greet(args) => commands::greet(args).await?,
-        Command::Wait(args) => commands::wait(args).await?,
-        Command::Completions { shell } => commands::completions(shell)?,
-        Command::Manual { folder } => commands::manual(&folder)?,
-        Command::Sentinels(args) => commands::show_sentinels(args).await?,
-        Command::Status(args) => commands::show_status(args).await?,
-        Command::Volume(args) => commands::volume(args).await?,
-        Command::Env(args) => commands::env(&args).await?,
-        Command::Zone(args) => commands::zone(args).await?,
-        Command::Endpoints(command) => commands::endpoints(command).await?,
-        Command::SecurityGroup(command) => commands::security_group(command).await?,
-        Command::Link(command) => commands::link(command).await?,
-        Command::Drill(args) => return commands::drill(args).await,
-        Command::Prove(args) => return Ok(commands::prove(args).await),
-        Command::Logs(args) => commands::logs(args).await?,
-        Command::Backups(args) => commands::show_backups(args).await?,
-        Command::Copies(args) => commands::copies(args).await?,
-        Command::Scrub(args) => commands::scrub(args).await?,
-        Command::Restore(args) => commands::restore(args).await?,
-        Command::Engine(args) => commands::engine(args).await?,
-        Command::Members(args) => commands::members(&args)?,
-        Command::Connect(args) => commands::connect(args).await?,
-        Command::Top(args) => commands::top(args).await?,
-        Command::Audit(args) => commands::audit(args).await?,
-        Command::Keys(args) => commands::keys(args).await?,
-        Command::Ca(args) => commands::ca(&args)?,
-        Command::Dns(args) => commands::dns(&args).await?,
-        Command::Region(args) => commands::region(args).await?,
-        Command::Node(args) => commands::node(args).await?,
-        Command::Gateway(args) => commands::gateway(args).await?,
+        CliCommand::Up(args) => crate::up::run_up(args).await?,
+        CliCommand::Reset(data) => commands::reset(data).await?,
+        CliCommand::Health(data) => commands::health(data).await?,
+        CliCommand::Host(args) => commands::host(args).await?,
+        CliCommand::Doctor(args) => return commands::doctor(args).await,
+        CliCommand::Console(args) => commands::console(args).await?,
+        CliCommand::Greet(args) => commands::greet(args).await?,
+        CliCommand::Wait(args) => commands::wait(args).await?,
+        CliCommand::Completions { shell } => commands::completions(shell)?,
+        CliCommand::Manual { folder } => commands::manual(&folder)?,
+        CliCommand::Sentinels(args) => commands::show_sentinels(args).await?,
+        CliCommand::Status(args) => commands::show_status(args).await?,
+        CliCommand::Volume(args) => commands::volume(args).await?,
+        CliCommand::Env(args) => commands::env(&args).await?,
+        CliCommand::Zone(args) => commands::zone(args).await?,
+        CliCommand::Endpoints(command) => commands::endpoints(command).await?,
+        CliCommand::SecurityGroup(command) => commands::security_group(command).await?,
+        CliCommand::Link(command) => commands::link(command).await?,
+        CliCommand::Drill(args) => return commands::drill(args).await,
+        CliCommand::Prove(args) => return Ok(commands::prove(args).await),
+        CliCommand::Logs(args) => commands::logs(args).await?,
+        CliCommand::Backups(args) => commands::show_backups(args).await?,
+        CliCommand::Copies(args) => commands::copies(args).await?,
+        CliCommand::Scrub(args) => commands::scrub(args).await?,
+        CliCommand::Restore(args) => commands::restore(args).await?,
+        CliCommand::Engine(args) => commands::engine(args).await?,
+        CliCommand::Members(args) => commands::members(&args)?,
+        CliCommand::Connect(args) => commands::connect(args).await?,
+        CliCommand::Top(args) => commands::top(args).await?,
+        CliCommand::Audit(args) => commands::audit(args).await?,
+        CliCommand::Keys(args) => commands::keys(args).await?,
+        CliCommand::Ca(args) => commands::ca(&args)?,
+        CliCommand::Dns(args) => commands::dns(&args).await?,
+        CliCommand::Region(args) => commands::region(args).await?,
+        CliCommand::Node(args) => commands::node(args).await?,
+        CliCommand::Gateway(args) => commands::gateway(args).await?,
     }
     Ok(ExitCode::SUCCESS)
 }

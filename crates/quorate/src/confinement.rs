@@ -6,11 +6,11 @@ use anyhow::Context;
 
 use quorate_archive::ArchiveConfig;
 use quorate_engines::fscrypt::{FolderEncryption, encryption_of};
-use quorate_engines::guard::GuardProgram;
-use quorate_engines::{Confinement, EngineAccount, Mechanisms};
+use quorate_engines::supervisor::SupervisorProgram;
+use quorate_engines::{EngineAccount, SandboxMechanisms, SandboxSettings};
 use quorate_installation::config::Config;
 use quorate_installation::data_key::KeySource;
-use quorate_installation::layout::Layout;
+use quorate_installation::layout::DataFolder;
 
 /// The OS account that runs the engines of the node in `folder`. The confinement mechanisms in use are recorded for `quorate
 /// doctor`, which may have other privileges.
@@ -36,8 +36,8 @@ pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<E
             hidden.push(key.clone());
         }
     }
-    let mechanisms = account.confine(Confinement {
-        mechanisms: Mechanisms::probe(&GuardProgram::own())
+    let mechanisms = account.confine(SandboxSettings {
+        mechanisms: SandboxMechanisms::probe(&SupervisorProgram::own())
             .context("cannot find out how to confine engines")?,
         node,
         readable: config.engine_read_paths.clone(),
@@ -45,7 +45,7 @@ pub(crate) fn engine_account(folder: &Path, config: &Config) -> anyhow::Result<E
     });
     tracing::info!(?mechanisms, gaps = ?mechanisms.gaps(), "the confinement of engines");
     if let Err(error) = std::fs::write(
-        Layout::confinement_note(folder),
+        DataFolder::confinement_note(folder),
         serde_json::to_vec(&mechanisms)?,
     ) {
         tracing::warn!(%error, "the doctor will not know how engines are confined");

@@ -6,24 +6,24 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 use quorate_archive::Archive;
-use quorate_aurora::{AuroraConfig, AuroraController};
-use quorate_control::{Replica, forget_old_events, run_controller};
+use quorate_aurora::{AuroraController, AuroraControllerConfig};
+use quorate_control::{CatalogReplica, forget_old_events, run_controller};
 use quorate_dynamodb::controller::TableController;
-use quorate_dynamodb::global::run_envoys;
+use quorate_dynamodb::global::run_gossip;
 use quorate_dynamodb::host::PartitionHost;
 use quorate_elasticache::controller::CacheController;
 use quorate_installation::config::Config;
 use quorate_installation::network::EXPOSING_SERVICES;
 use quorate_network::NetworkController;
 use quorate_rds::controller::RdsController;
-use quorate_rds::decide::storage::GrowthRules;
+use quorate_rds::decide::storage::StorageAutoscalingRules;
 use quorate_rds::events::ResourceOwner;
-use quorate_rds::secrets::MasterPasswords;
+use quorate_rds::secrets::MasterSecretOwners;
 use quorate_secrets::SecretsController;
 
 /// The controllers of all services: each decides while this node's voter leads the catalog.
 pub(crate) fn spawn_controllers(
-    replica: &Arc<Replica>,
+    replica: &Arc<CatalogReplica>,
     dynamodb: &PartitionHost,
     config: &Config,
     owner: ResourceOwner,
@@ -40,7 +40,7 @@ pub(crate) fn spawn_controllers(
     let network = NetworkController::new(EXPOSING_SERVICES);
     tasks.spawn(run_controller(replica.clone(), network));
     let base_every = Duration::from_millis(config.dynamodb_backup_every_ms);
-    let site = dynamodb.backup_site(archive.clone(), base_every);
+    let site = dynamodb.backup_context(archive.clone(), base_every);
     tasks.spawn(quorate_dynamodb::backups::run_backups(
         replica.clone(),
         site,
@@ -48,20 +48,20 @@ pub(crate) fn spawn_controllers(
     tasks.spawn(forget_old_events::<quorate_dynamodb::model::FailedRestore>(
         replica.clone(),
     ));
-    tasks.spawn(run_envoys(replica.clone(), dynamodb.region()));
+    tasks.spawn(run_gossip(replica.clone(), dynamodb.region()));
     let databases = quorate_rds::controller::ControllerConfig {
         owner: owner.clone(),
         standby_replace_after_ms: config.standby_replace_after_ms,
         backup_trial_every_ms: config.backup_trial_every_ms,
         storage_gib_bytes: config.storage_gib_bytes,
-        storage_growth: GrowthRules {
+        storage_growth: StorageAutoscalingRules {
             after_ms: config.storage_growth_after_ms,
             apart_ms: config.storage_growth_apart_ms,
         },
     };
-    let aurora = AuroraConfig {
+    let aurora = AuroraControllerConfig {
         backs_up: config.aurora_backup_every_ms > 0,
-        ..AuroraConfig::new(config.aurora_replace_after_ms, config.aurora_group_bytes)
+        ..AuroraControllerConfig::new(config.aurora_replace_after_ms, config.aurora_group_bytes)
     };
     let clusters = AuroraController::new(databases.clone(), aurora);
     tasks.spawn(run_controller(replica.clone(), clusters));
@@ -71,14 +71,14 @@ pub(crate) fn spawn_controllers(
     ));
     tasks.spawn(run_controller(
         replica.clone(),
-        SecretsController(&MasterPasswords),
+        SecretsController(&MasterSecretOwners),
     ));
     tasks.spawn(run_controller(replica.clone(), quorate_kms::KeyController));
-    let deployments = quorate_rds::blue_green::DeploymentController::new(owner.clone());
+    let deployments = quorate_rds::blue_green::BlueGreenController::new(owner.clone());
     tasks.spawn(run_controller(replica.clone(), deployments));
     let globals = quorate_rds::global::GlobalController::new(owner.clone());
     tasks.spawn(run_controller(replica.clone(), globals));
-    let locks = quorate_rds::controller::KeyLockController(owner.clone());
+    let locks = quorate_rds::controller::KmsKeyLockController(owner.clone());
     tasks.spawn(run_controller(replica.clone(), locks));
     tasks.spawn(forget_old_events::<quorate_rds::model::Event>(
         replica.clone(),

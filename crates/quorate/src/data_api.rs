@@ -8,33 +8,35 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue};
 use serde_json::{Value, json};
 
-use quorate_data_api::{Dialect, Directory, Refusal, Writer};
+use quorate_data_api::{ClusterLookup, DataApiError, Dialect, WriterConnectionInfo};
 use quorate_gateway::forward::Forwarder;
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_rds::clusters::model::Cluster;
-use quorate_wire::access::{Depth, Need, unavailable};
+use quorate_wire::access::{ContextDepth, RequiredPermission, unavailable};
 use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::{Call, Service, Side};
+use quorate_wire::service::{AwsService, LocalOrUpstream, VerifiedCall};
 
 #[derive(Clone)]
-pub(crate) struct LiveDirectory {
+pub(crate) struct GatewayDataApiLookup {
     pub(crate) regions: Vec<GatewayRegion>,
     pub(crate) endpoint_address: IpAddr,
-    pub(crate) secrets: Arc<dyn Service>,
+    pub(crate) secrets: Arc<dyn AwsService>,
     pub(crate) forwarder: Arc<Forwarder>,
 }
 
-impl LiveDirectory {
+impl GatewayDataApiLookup {
     pub(crate) async fn secret_needs(
         &self,
-        call: &Call,
+        call: &VerifiedCall,
         secret: &str,
-    ) -> Result<Vec<Need>, FrontDoorError> {
+    ) -> Result<Vec<RequiredPermission>, FrontDoorError> {
         let reading = value_call(call, secret);
         if self.is_forwarded(&reading) {
-            return Ok(vec![Need::anywhere("secretsmanager:GetSecretValue")]);
+            return Ok(vec![RequiredPermission::anywhere(
+                "secretsmanager:GetSecretValue",
+            )]);
         }
-        let mut needs = self.secrets.needs(&reading, Depth::Keys).await?;
+        let mut needs = self.secrets.needs(&reading, ContextDepth::Keys).await?;
         // Mark only the first permission, to read the secret, as used via the Data API. The other permissions are for calls that
         // Secrets Manager itself makes.
         if let Some(own) = needs.first_mut() {
@@ -43,19 +45,24 @@ impl LiveDirectory {
         Ok(needs)
     }
 
-    fn is_forwarded(&self, call: &Call) -> bool {
-        self.forwarder.serves(self.secrets.signing_name()) && self.secrets.side(call) == Side::There
+    fn is_forwarded(&self, call: &VerifiedCall) -> bool {
+        self.forwarder.serves(self.secrets.signing_name())
+            && self.secrets.side(call) == LocalOrUpstream::There
     }
 }
 
 #[async_trait]
-impl Directory for LiveDirectory {
+impl ClusterLookup for GatewayDataApiLookup {
     fn is_for_console(&self) -> bool {
         false
     }
 
-    async fn writer(&self, call: &Call, arn: &str) -> Result<Writer, Refusal> {
-        let off = || Refusal::NotEnabled(arn.to_owned());
+    async fn writer(
+        &self,
+        call: &VerifiedCall,
+        arn: &str,
+    ) -> Result<WriterConnectionInfo, DataApiError> {
+        let off = || DataApiError::NotEnabled(arn.to_owned());
         let region = self
             .regions
             .iter()
@@ -67,15 +74,15 @@ impl Directory for LiveDirectory {
             .ok_or_else(off)?
             .to_ascii_lowercase();
         let stored = region.remote.catalog().read::<Cluster>(&id).await;
-        let stored = stored.map_err(|error| Refusal::Unavailable(error.to_string()))?;
+        let stored = stored.map_err(|error| DataApiError::Unavailable(error.to_string()))?;
         let cluster = stored
             .map(|it| it.record)
             .filter(|it| it.settings.http_endpoint)
             .ok_or_else(off)?;
         if cluster.members.is_empty() {
-            return Err(Refusal::NoInstance);
+            return Err(DataApiError::NoInstance);
         }
-        Ok(Writer {
+        Ok(WriterConnectionInfo {
             address: cluster.endpoints.writer.on(self.endpoint_address),
             dialect: match cluster.settings.engine.as_str() {
                 "aurora-postgresql" => Dialect::Postgres,
@@ -87,11 +94,11 @@ impl Directory for LiveDirectory {
 
     async fn needs(
         &self,
-        call: &Call,
+        call: &VerifiedCall,
         action: String,
         cluster: &str,
         secret: &str,
-    ) -> Result<Vec<Need>, FrontDoorError> {
+    ) -> Result<Vec<RequiredPermission>, FrontDoorError> {
         let arn = cluster.to_ascii_lowercase();
         let mut needs = self.secret_needs(call, secret).await?;
         let region = self.regions.iter().find(|it| *it.name() == call.region);
@@ -106,39 +113,40 @@ impl Directory for LiveDirectory {
             .flat_map(|it| it.record.tags);
         needs.insert(
             0,
-            Need::new(action, arn).resource_tags(tags.map(|tag| (tag.key, tag.value))),
+            RequiredPermission::new(action, arn)
+                .resource_tags(tags.map(|tag| (tag.key, tag.value))),
         );
         Ok(needs)
     }
 
-    async fn secret(&self, call: &Call, arn: &str) -> Result<String, Refusal> {
+    async fn secret(&self, call: &VerifiedCall, arn: &str) -> Result<String, DataApiError> {
         let call = value_call(call, arn);
         let service = self.secrets.signing_name();
         let answer = if self.is_forwarded(&call) {
             self.forwarder
                 .call(service, call)
                 .await
-                .map_err(|error| Refusal::NoSecret(error.message))?
+                .map_err(|error| DataApiError::NoSecret(error.message))?
         } else {
             self.secrets.call(call).await
         };
         if !answer.status().is_success() {
             let why = String::from_utf8_lossy(answer.body());
-            return Err(Refusal::NoSecret(format!(
+            return Err(DataApiError::NoSecret(format!(
                 "Error fetching secret {arn:.200}: {why:.300}"
             )));
         }
         let members: Value =
-            serde_json::from_slice(answer.body()).map_err(|_| Refusal::InvalidSecret)?;
+            serde_json::from_slice(answer.body()).map_err(|_| DataApiError::InvalidSecret)?;
         members["SecretString"]
             .as_str()
             .map(str::to_owned)
-            .ok_or(Refusal::InvalidSecret)
+            .ok_or(DataApiError::InvalidSecret)
     }
 }
 
 /// Builds a `GetSecretValue` call for a secret, on behalf of the caller of `call`.
-pub(crate) fn value_call(call: &Call, arn: &str) -> Call {
+pub(crate) fn value_call(call: &VerifiedCall, arn: &str) -> VerifiedCall {
     let mut headers = HeaderMap::new();
     headers.insert(
         "x-amz-target",
@@ -149,7 +157,7 @@ pub(crate) fn value_call(call: &Call, arn: &str) -> Call {
         HeaderValue::from_static("application/x-amz-json-1.1"),
     );
     let body = json!({ "SecretId": arn }).to_string().into();
-    Call {
+    VerifiedCall {
         target: String::from("/"),
         headers,
         body,

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::NodeId;
-use quorate_control::{Boxed, Catalog, NodeRecord};
-use quorate_installation::reach::GatewayRegion;
-use quorate_rds::logs::{LOGS_METHOD, LogAnswer, LogQuestion, NodeLogs};
-use quorate_region::transport::Caller;
+use quorate_control::{BoxedFuture, Catalog, NodeRecord};
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_rds::log_file_rpc::{LOGS_METHOD, LogFileClient, LogFileRequest, LogFileResponse};
+use quorate_region::transport::RpcClient;
 
 /// The timeout for a node's response to a request for engine logs.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Fetches engine logs from a region's nodes.
 pub(crate) struct EngineLogs {
     catalog: Catalog,
-    caller: Arc<Caller>,
+    caller: Arc<RpcClient>,
 }
 
 impl EngineLogs {
@@ -27,12 +27,12 @@ impl EngineLogs {
     }
 }
 
-impl NodeLogs for EngineLogs {
+impl LogFileClient for EngineLogs {
     fn ask<'a>(
         &'a self,
         node: &'a NodeId,
-        question: LogQuestion,
-    ) -> Boxed<'a, Result<LogAnswer, String>> {
+        question: LogFileRequest,
+    ) -> BoxedFuture<'a, Result<LogFileResponse, String>> {
         Box::pin(async move {
             let known = self.catalog.view().read::<NodeRecord>(node.as_str());
             let known = known.map_err(|e| e.to_string())?;

@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use quorate_control::next_tick;
 use quorate_elasticache::agent as elasticache;
-use quorate_engines::guard::GuardProgram;
+use quorate_engines::supervisor::SupervisorProgram;
 use quorate_engines::{
-    AddedEngine, EngineAccount, EngineError, EngineRoot, EngineStore, MemcachedInstall,
-    RedisFlavour, RedisInstall, find_memcached, find_redis,
+    AddedEngineVersion, EngineAccount, EngineError, EngineRootfs, EngineVersionStore,
+    MemcachedInstall, RedisFlavour, RedisInstall, find_memcached, find_redis,
 };
 use quorate_installation::config::Config;
 use quorate_mysql::{Flavour, MysqlInstall, find_mysql};
 use quorate_postgres::{PostgresInstall, find_postgres};
-use quorate_rds::offerings::{Program, version_key};
+use quorate_rds::offerings::{EngineProgram, version_key};
 use quorate_rds_agent as rds;
 
 use crate::confinement::engine_account;
@@ -25,7 +25,7 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// An engine installation that was discovered on this host.
 #[derive(Debug)]
-pub(crate) struct Found {
+pub(crate) struct DiscoveredEngine {
     /// The engine's name: `postgres`, `mysql`, `mariadb`, `redis`, `valkey` or `memcached`.
     pub(crate) engine: &'static str,
     /// The engine's version, as in `17.5`.
@@ -36,14 +36,14 @@ pub(crate) struct Found {
     pub(crate) root: Option<PathBuf>,
 }
 
-impl Found {
+impl DiscoveredEngine {
     fn new(
         engine: &'static str,
         version: String,
         program: &Path,
-        root: Option<&EngineRoot>,
-    ) -> Found {
-        Found {
+        root: Option<&EngineRootfs>,
+    ) -> DiscoveredEngine {
+        DiscoveredEngine {
             engine,
             version,
             program: program.to_path_buf(),
@@ -53,10 +53,14 @@ impl Found {
 
     /// The registry entry with which this engine was added; none for one installed on the host. Its minor version may differ by
     /// now, since an unpacked image's packages can be upgraded in place.
-    pub(crate) fn entry<'a>(&self, added: &'a [AddedEngine]) -> Option<&'a AddedEngine> {
+    pub(crate) fn entry<'a>(
+        &self,
+        added: &'a [AddedEngineVersion],
+    ) -> Option<&'a AddedEngineVersion> {
         let major = |version: &str| version_key(version).first().copied();
-        let of_root =
-            |one: &&AddedEngine| one.engine == self.engine && Some(&one.root) == self.root.as_ref();
+        let of_root = |one: &&AddedEngineVersion| {
+            one.engine == self.engine && Some(&one.root) == self.root.as_ref()
+        };
         let mut exact = added.iter().filter(of_root);
         let mut near = added.iter().filter(of_root);
         exact
@@ -68,9 +72,9 @@ impl Found {
 /// Finds the database and cache engines of this host: in the configured folders, and in images that `quorate engine add` unpacked.
 #[derive(Debug, Clone)]
 pub(crate) struct HostEngines {
-    pub(crate) store: EngineStore,
+    pub(crate) store: EngineVersionStore,
     /// The engines that `quorate engine add` had added at the last poll.
-    pub(crate) known: Vec<AddedEngine>,
+    pub(crate) known: Vec<AddedEngineVersion>,
     pub(crate) account: EngineAccount,
     postgres_bin_dirs: Vec<PathBuf>,
     mariadb_bin_dirs: Vec<PathBuf>,
@@ -83,8 +87,8 @@ impl HostEngines {
     pub(crate) fn new(
         config: &Config,
         account: EngineAccount,
-        store: EngineStore,
-        known: Vec<AddedEngine>,
+        store: EngineVersionStore,
+        known: Vec<AddedEngineVersion>,
     ) -> HostEngines {
         HostEngines {
             store,
@@ -104,7 +108,7 @@ impl HostEngines {
         config: &Config,
         added: PathBuf,
     ) -> anyhow::Result<HostEngines> {
-        let store = EngineStore::new(added);
+        let store = EngineVersionStore::new(added);
         let known = store.list().unwrap_or_else(|e| {
             tracing::error!(error = %e, "this node runs without the engines that were added");
             Vec::new()
@@ -114,12 +118,15 @@ impl HostEngines {
     }
 
     /// Describes the unpacked engine image in `folder`, with this host's OS account and supervisor program for running it.
-    pub(crate) fn root(&self, folder: PathBuf) -> EngineRoot {
-        EngineRoot::new(folder, self.account.clone(), GuardProgram::own())
+    pub(crate) fn root(&self, folder: PathBuf) -> EngineRootfs {
+        EngineRootfs::new(folder, self.account.clone(), SupervisorProgram::own())
     }
 
     /// Finds the installations of database engines. Those of the host take precedence over added ones of the same version.
-    pub(crate) fn databases(&self, added: &[AddedEngine]) -> anyhow::Result<rds::Installs> {
+    pub(crate) fn databases(
+        &self,
+        added: &[AddedEngineVersion],
+    ) -> anyhow::Result<rds::InstalledEngines> {
         let own = found(
             find_postgres(&self.postgres_bin_dirs),
             "no PostgreSQL of its own",
@@ -146,11 +153,14 @@ impl HostEngines {
             (a.flavour, a.version) == (b.flavour, b.version)
         });
         mysql.sort_by_key(|install| (install.flavour, Reverse(install.version)));
-        Ok(rds::Installs { postgres, mysql })
+        Ok(rds::InstalledEngines { postgres, mysql })
     }
 
     /// Finds the installations of cache engines. Those of the host take precedence over added ones of the same version.
-    pub(crate) fn caches(&self, added: &[AddedEngine]) -> anyhow::Result<elasticache::Installs> {
+    pub(crate) fn caches(
+        &self,
+        added: &[AddedEngineVersion],
+    ) -> anyhow::Result<elasticache::InstalledEngines> {
         let own = found(
             find_redis(&self.cache_bin_dirs),
             "no Redis or Valkey of its own",
@@ -172,23 +182,26 @@ impl HostEngines {
         );
         let mut memcached = joined(own, more, |a, b| a.version == b.version);
         memcached.sort_by_key(|install| Reverse(version_key(&install.version)));
-        Ok(elasticache::Installs { redis, memcached })
+        Ok(elasticache::InstalledEngines { redis, memcached })
     }
 
     /// Every engine that this host's nodes run.
-    pub(crate) fn all(&self, added: &[AddedEngine]) -> anyhow::Result<Vec<Found>> {
+    pub(crate) fn all(
+        &self,
+        added: &[AddedEngineVersion],
+    ) -> anyhow::Result<Vec<DiscoveredEngine>> {
         let databases = self.databases(added)?;
         let caches = self.caches(added)?;
         Ok(all_of(&databases, &caches))
     }
 
     /// The engines in an unpacked image (root).
-    pub(crate) fn in_root(&self, root: &EngineRoot) -> anyhow::Result<Vec<Found>> {
-        let databases = rds::Installs {
+    pub(crate) fn in_root(&self, root: &EngineRootfs) -> anyhow::Result<Vec<DiscoveredEngine>> {
+        let databases = rds::InstalledEngines {
             postgres: PostgresInstall::open_in(root)?,
             mysql: MysqlInstall::open_in(root)?,
         };
-        let caches = elasticache::Installs {
+        let caches = elasticache::InstalledEngines {
             redis: RedisInstall::open_in(root)?,
             memcached: MemcachedInstall::open_in(root)?,
         };
@@ -196,7 +209,7 @@ impl HostEngines {
     }
 
     /// Why some servers in an unpacked image (root) cannot be used as engines.
-    pub(crate) fn skipped_in(root: &EngineRoot) -> anyhow::Result<Vec<String>> {
+    pub(crate) fn skipped_in(root: &EngineRootfs) -> anyhow::Result<Vec<String>> {
         let mut skipped = RedisInstall::skipped_in(root)?;
         skipped.extend(MysqlInstall::skipped_in(root));
         Ok(skipped)
@@ -206,10 +219,10 @@ impl HostEngines {
     /// skipped.
     fn added<I>(
         &self,
-        added: &[AddedEngine],
+        added: &[AddedEngineVersion],
         engines: &[&str],
-        open: impl Fn(&EngineRoot) -> Result<Vec<I>, EngineError>,
-        found: impl Fn(&I) -> Found,
+        open: impl Fn(&EngineRootfs) -> Result<Vec<I>, EngineError>,
+        found: impl Fn(&I) -> DiscoveredEngine,
     ) -> Vec<I> {
         let mut folders: Vec<&PathBuf> = added
             .iter()
@@ -244,7 +257,10 @@ fn joined<I>(first: Vec<I>, second: Vec<I>, is_same: impl Fn(&I, &I) -> bool) ->
     all
 }
 
-fn all_of(databases: &rds::Installs, caches: &elasticache::Installs) -> Vec<Found> {
+fn all_of(
+    databases: &rds::InstalledEngines,
+    caches: &elasticache::InstalledEngines,
+) -> Vec<DiscoveredEngine> {
     let postgres = databases.postgres.iter().map(of_postgres);
     let mysql = databases.mysql.iter().map(of_mysql);
     let redis = caches.redis.iter().map(of_redis);
@@ -256,27 +272,27 @@ fn all_of(databases: &rds::Installs, caches: &elasticache::Installs) -> Vec<Foun
         .collect()
 }
 
-fn of_postgres(install: &PostgresInstall) -> Found {
+fn of_postgres(install: &PostgresInstall) -> DiscoveredEngine {
     let version = install.version().to_string();
-    Found::new("postgres", version, install.bin(), install.root())
+    DiscoveredEngine::new("postgres", version, install.bin(), install.root())
 }
 
-fn of_mysql(install: &MysqlInstall) -> Found {
+fn of_mysql(install: &MysqlInstall) -> DiscoveredEngine {
     let version = install.version.to_string();
-    Found::new(
-        Program::from(install.flavour).name(),
+    DiscoveredEngine::new(
+        EngineProgram::from(install.flavour).name(),
         version,
         &install.server,
         install.root(),
     )
 }
 
-pub(crate) fn of_redis(install: &RedisInstall) -> Found {
+pub(crate) fn of_redis(install: &RedisInstall) -> DiscoveredEngine {
     let engine = match install.flavour {
         RedisFlavour::Redis => "redis",
         RedisFlavour::Valkey => "valkey",
     };
-    Found::new(
+    DiscoveredEngine::new(
         engine,
         install.version.clone(),
         &install.program,
@@ -284,9 +300,9 @@ pub(crate) fn of_redis(install: &RedisInstall) -> Found {
     )
 }
 
-fn of_memcached(install: &MemcachedInstall) -> Found {
+fn of_memcached(install: &MemcachedInstall) -> DiscoveredEngine {
     let version = install.version.clone();
-    Found::new("memcached", version, &install.program, install.root())
+    DiscoveredEngine::new("memcached", version, &install.program, install.root())
 }
 
 /// Updates a running node when engines are added or removed. Runs until dropped.
@@ -349,7 +365,7 @@ mod tests {
 
     #[test]
     fn an_engine_that_was_upgraded_in_its_root_is_still_the_one_that_was_added() {
-        let entry = |engine: &str, version: &str, root: &str| AddedEngine {
+        let entry = |engine: &str, version: &str, root: &str| AddedEngineVersion {
             engine: engine.to_owned(),
             version: version.to_owned(),
             root: PathBuf::from(root),
@@ -361,7 +377,7 @@ mod tests {
             entry("valkey", "8.0.1", "/srv/a"),
         ];
         let of = |engine, version: &str, root: Option<&str>| {
-            let found = Found {
+            let found = DiscoveredEngine {
                 engine,
                 version: version.to_owned(),
                 program: PathBuf::new(),

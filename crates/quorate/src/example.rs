@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Context;
 use serde_json::json;
 
-use quorate_installation::client::{ApiClient, Refusal};
+use quorate_installation::client::{ApiClient, ApiRefusal};
 
 const INSTANCE: &str = "example-db";
 const CLUSTER: &str = "example-aurora";
@@ -58,7 +58,7 @@ pub(crate) async fn fill(api: &ApiClient) -> String {
 
 /// Whether the call created its resource; false if that exists already.
 fn created<T>(answer: anyhow::Result<T>) -> anyhow::Result<bool> {
-    let exists = |refusal: &Refusal| {
+    let exists = |refusal: &ApiRefusal| {
         refusal.code.contains("AlreadyExists") || refusal.code == "ResourceInUseException"
     };
     match answer {

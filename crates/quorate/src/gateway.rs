@@ -11,50 +11,52 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_cloudwatch::MetricHistory;
 use quorate_console::{Console, ConsoleConfig};
-use quorate_control::{EndpointPorts, Links, follow_directory};
+use quorate_control::{EndpointAllocator, RegionLinks, follow_directory};
 use quorate_data_api::DataService;
-use quorate_dynamodb::api::{DynamoDbRegion, DynamoDbService, PartitionFigures};
-use quorate_dynamodb::routing::{PartitionCalls, Routes};
-use quorate_dynamodb::throttle::Limits;
+use quorate_dynamodb::api::{DynamoDbRegion, DynamoDbService, PartitionStatsCache};
+use quorate_dynamodb::routing::{PartitionClient, RoutingTable};
+use quorate_dynamodb::throttle::ThroughputLimiter;
 use quorate_elasticache::api::{ElastiCacheRegion, elasticache_service};
+use quorate_gateway::dns::{self, DnsConfig};
 use quorate_gateway::forward::Forwarder;
-use quorate_gateway::front_door::{Backends, FrontDoor, FrontDoorConfig, ListenerTls, Switch};
-use quorate_gateway::names::{self, NamesConfig};
+use quorate_gateway::front_door::{
+    ApiBackends, BackendSwitch, FrontDoor, FrontDoorConfig, ListenerTls,
+};
 use quorate_gateway::relay::{CancelHandler, Relay, RelayConfig};
 use quorate_installation::config::Config;
-use quorate_installation::layout::{Layout, Running};
+use quorate_installation::delivery_targets::DeliveryTargets;
+use quorate_installation::layout::{DataFolder, RunningProcess};
 use quorate_installation::network::EXPOSING_SERVICES;
-use quorate_installation::reach::GatewayRegion;
-use quorate_installation::receivers::Receivers;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_kms::KmsService;
-use quorate_rds::secrets::MasterPasswords;
+use quorate_rds::secrets::MasterSecretOwners;
 use quorate_rds_api::{RdsRegion, rds_service};
 use quorate_secrets::SecretsService;
-use quorate_views::metrics::Metrics;
-use quorate_wire::service::Service;
+use quorate_views::metrics::PrometheusPage;
+use quorate_wire::service::AwsService;
 use quorate_wire::subnets::SubnetSource;
 
-use crate::cancels::NodeCancels;
-use crate::console::LiveSite;
-use crate::data_api::LiveDirectory;
+use crate::console::GatewayConsoleBackend;
+use crate::data_api::GatewayDataApiLookup;
 use crate::engine_logs::EngineLogs;
 use crate::network::{RegionPorts, listen_at_api_address};
-use crate::open_files::ConnectionsMax;
-use crate::{certificates, gateways, journal, monitoring, resume};
+use crate::open_files::ConnectionLimits;
+use crate::query_cancels::QueryCancelForwarder;
+use crate::{aurora_resume, certificates, event_logging, gateway_registry, monitoring};
 
 /// `CACertificateIdentifier` of every instance: the region's own authority.
 const CA_IDENTIFIER: &str = "quorate-root-g1";
 
 /// The per-region state from which a gateway builds its API services, for every region that it serves.
 #[derive(Default)]
-struct Services {
+struct GatewayServiceInputs {
     rds: Vec<RdsRegion>,
     caches: Vec<ElastiCacheRegion>,
     dynamodb: Vec<DynamoDbRegion>,
     histories: Vec<(GatewayRegion, Arc<MetricHistory>)>,
 }
 
-impl Services {
+impl GatewayServiceInputs {
     fn add(
         &mut self,
         region: &GatewayRegion,
@@ -63,7 +65,7 @@ impl Services {
         forwarder: &Arc<Forwarder>,
     ) {
         let ports = RegionPorts::new(relay.clone(), region.clone(), config.endpoint_ports);
-        let ports: Arc<dyn EndpointPorts> = Arc::new(ports);
+        let ports: Arc<dyn EndpointAllocator> = Arc::new(ports);
         let subnets = forwarder
             .serves("ec2")
             .then(|| forwarder.clone() as Arc<dyn SubnetSource>);
@@ -71,8 +73,8 @@ impl Services {
         let name = region.name().clone();
         let zones = region.identity.map.zones();
         let catalog = region.remote.catalog();
-        let routes = Arc::new(Routes::new(catalog.view().clone()));
-        let calls = PartitionCalls::new(region.caller.clone(), routes);
+        let routes = Arc::new(RoutingTable::new(catalog.view().clone()));
+        let calls = PartitionClient::new(region.caller.clone(), routes);
         let calls = Arc::new(calls.reading_from(config.eventual_reads()));
         let history = monitoring::history_of(region, config);
         let usage = monitoring::table_usage(region, &history);
@@ -87,10 +89,10 @@ impl Services {
             numbering: Default::default(),
             name: name.clone(),
             catalog: catalog.clone(),
-            figures: Arc::new(PartitionFigures::new(calls.clone())),
-            limits: Limits::default(),
+            figures: Arc::new(PartitionStatsCache::new(calls.clone())),
+            limits: ThroughputLimiter::default(),
             is_for_tests: config.is_for_tests,
-            links: Links::new(catalog.view().clone()),
+            links: RegionLinks::new(catalog.view().clone()),
             calls,
         });
         self.caches.push(ElastiCacheRegion {
@@ -106,7 +108,7 @@ impl Services {
             nearest_versions,
         });
         self.rds.push(RdsRegion {
-            links: Links::new(catalog.view().clone()),
+            links: RegionLinks::new(catalog.view().clone()),
             name,
             zones,
             catalog,
@@ -128,7 +130,7 @@ fn start_relay(
     files_max: usize,
     stop: &CancellationToken,
 ) -> anyhow::Result<Relay> {
-    let cancels = NodeCancels {
+    let cancels = QueryCancelForwarder {
         regions: regions
             .iter()
             .map(|r| (r.name().clone(), (r.remote.catalog(), r.caller.clone())))
@@ -153,22 +155,22 @@ fn start_relay(
 }
 
 /// Serves DNS for the endpoints' names. If the port for this host's own resolver is taken, the gateway runs without it.
-async fn answer_for_names(
-    layout: &Layout,
+async fn serve_dns(
+    layout: &DataFolder,
     config: &Config,
-    (relay, switch): (&Relay, &Arc<Switch>),
+    (relay, switch): (&Relay, &Arc<BackendSwitch>),
     stop: &CancellationToken,
 ) -> anyhow::Result<Option<SocketAddr>> {
     let delegated = config
         .delegated_dns_port
         .map(|port| SocketAddr::new(config.endpoint_address, port));
-    let names = NamesConfig {
+    let names = DnsConfig {
         listen: config.dns,
         delegated: delegated.map(|at| (at, switch.clone())),
         stale_ms: config.dns_stale_ms,
         failing_percent: config.dns_failing_percent,
     };
-    let listens = names::start(names, relay, layout.resolution(), stop).await;
+    let listens = dns::start(names, relay, layout.resolution(), stop).await;
     let listens = listens.context("the DNS server cannot listen on `delegated_dns_port`")?;
     if let Err(error) = &listens {
         tracing::warn!(dns = %config.dns, %error, "the DNS server cannot listen, so names of endpoints do not resolve");
@@ -178,7 +180,7 @@ async fn answer_for_names(
 
 /// The API's listening port. Requests wait until the gateway's services are attached to it.
 pub(crate) struct ApiListener {
-    pub(crate) switch: Arc<Switch>,
+    pub(crate) switch: Arc<BackendSwitch>,
     api: SocketAddr,
     relay_files_max: usize,
     tls: ListenerTls,
@@ -192,8 +194,8 @@ impl ApiListener {
         stop: &CancellationToken,
     ) -> anyhow::Result<(ApiListener, JoinHandle<()>)> {
         let defaults = FrontDoorConfig::default();
-        let switch = Arc::new(Switch::default());
-        let max = ConnectionsMax::find(defaults.connections_max)?;
+        let switch = Arc::new(BackendSwitch::default());
+        let max = ConnectionLimits::find(defaults.connections_max)?;
         let settings = FrontDoorConfig {
             listen: config.api,
             tls_required: config.tls_required,
@@ -250,13 +252,13 @@ fn follow(
         catalog.view().clone(),
         region.caller.directory().clone(),
     ));
-    tokio::spawn(resume::resume_on_connect(
+    tokio::spawn(aurora_resume::resume_on_connect(
         relay.wakeups(),
         region.name().clone(),
         catalog.clone(),
     ));
     relay.follow(region.name().clone(), catalog.view().clone());
-    let registering = gateways::register_settings(region.clone(), config.clone());
+    let registering = gateway_registry::register_settings(region.clone(), config.clone());
     tokio::spawn(stop.clone().run_until_cancelled_owned(registering));
     if !config.floating_addresses.is_empty() && !listener.api.ip().is_loopback() {
         let listening = listen_at_api_address(
@@ -266,7 +268,7 @@ fn follow(
         );
         tokio::spawn(stop.clone().run_until_cancelled_owned(listening));
     }
-    tokio::spawn(gateways::register(
+    tokio::spawn(gateway_registry::register(
         catalog,
         region.identity.role.clone(),
         listener.api_at(config.endpoint_address),
@@ -274,14 +276,17 @@ fn follow(
     ));
     tokio::spawn(
         stop.clone()
-            .run_until_cancelled_owned(journal::follow(region.clone())),
+            .run_until_cancelled_owned(event_logging::follow(region.clone())),
     );
 }
 
-fn follow_metrics(metrics: &Arc<Metrics>, histories: &[(GatewayRegion, Arc<MetricHistory>)]) {
+fn follow_metrics(
+    metrics: &Arc<PrometheusPage>,
+    histories: &[(GatewayRegion, Arc<MetricHistory>)],
+) {
     for (region, history) in histories {
         let name = region.name().clone();
-        let surveyor = region.surveyor();
+        let surveyor = region.partition_status_client();
         let follows = metrics.clone();
         tokio::spawn(follows.follow(name, region.remote.clone(), surveyor, history.clone()));
     }
@@ -290,16 +295,16 @@ fn follow_metrics(metrics: &Arc<Metrics>, histories: &[(GatewayRegion, Arc<Metri
 /// A running gateway: the API services and TCP relays of its regions.
 pub(crate) struct Gateway {
     /// The backends to which the API listener routes requests.
-    pub(crate) backends: Backends,
+    pub(crate) backends: ApiBackends,
     /// The gateway's PID and addresses, by which commands on this host find it.
-    pub(crate) running: Running,
+    pub(crate) running: RunningProcess,
     pub(crate) relay: Relay,
 }
 
 impl Gateway {
     /// Starts the gateway's services, and the relays for these regions' endpoints.
     pub(crate) async fn start(
-        layout: &Layout,
+        layout: &DataFolder,
         config: &Config,
         listener: &ApiListener,
         regions: &[GatewayRegion],
@@ -307,23 +312,23 @@ impl Gateway {
     ) -> anyhow::Result<Gateway> {
         let forwarder = Arc::new(config.forwarder()?);
         let relay = start_relay(config, regions, listener.relay_files_max, stop)?;
-        let running = Running {
+        let running = RunningProcess {
             pid: std::process::id(),
             api: listener.api_at(Ipv4Addr::LOCALHOST.into()),
             regions: regions.iter().map(|r| r.name().clone()).collect(),
-            dns: answer_for_names(layout, config, (&relay, &listener.switch), stop).await?,
+            dns: serve_dns(layout, config, (&relay, &listener.switch), stop).await?,
             direct_connections: relay.is_direct(),
             endpoint_address: Some(config.endpoint_address),
             is_starting: false,
             tls: config.tls_offer(),
-            receivers: Receivers::of(config),
+            receivers: DeliveryTargets::of(config),
         };
         certificates::follow_regions(config, regions, &listener.tls, stop);
-        let mut services = Services::default();
+        let mut services = GatewayServiceInputs::default();
         for region in regions {
             services.add(region, config, &relay, &forwarder);
         }
-        let Services {
+        let GatewayServiceInputs {
             rds,
             caches,
             dynamodb,
@@ -334,18 +339,18 @@ impl Gateway {
             .map(|region| (region.name.clone(), region.catalog.clone()));
         let kms = KmsService::new(catalogs.clone(), forwarder.serves("kms"));
         let is_forwarded = forwarder.serves("secretsmanager");
-        let secrets = SecretsService::new(catalogs, &MasterPasswords, is_forwarded);
+        let secrets = SecretsService::new(catalogs, &MasterSecretOwners, is_forwarded);
         let secrets = secrets.into_service();
-        let directory = LiveDirectory {
+        let directory = GatewayDataApiLookup {
             regions: regions.to_vec(),
             endpoint_address: config.endpoint_address,
             secrets: secrets.clone(),
             forwarder: forwarder.clone(),
         };
         let dynamodb = DynamoDbService::new(dynamodb);
-        let metrics = Arc::new(Metrics::new(relay.clone(), dynamodb.counters()));
+        let metrics = Arc::new(PrometheusPage::new(relay.clone(), dynamodb.counters()));
         follow_metrics(&metrics, &histories);
-        let mut services: Vec<Arc<dyn Service>> = vec![
+        let mut services: Vec<Arc<dyn AwsService>> = vec![
             secrets,
             Arc::new(DataService::start(Box::new(directory.clone()))),
             rds_service(rds),
@@ -356,22 +361,32 @@ impl Gateway {
         services.push(crate::fis::fis_service(regions, &services));
         monitoring::add_services(&mut services, &histories, config, &forwarder)?;
         let gate = crate::access::add_services(&mut services, regions, config);
-        let clients =
-            crate::outbound::add_services(&mut services, &histories, config, &gate, &forwarder);
+        let clients = crate::service_calls::add_services(
+            &mut services,
+            &histories,
+            config,
+            &gate,
+            &forwarder,
+        );
         crate::log_exports::start(&histories, &clients);
         crate::proxies::start(&histories, &clients, config, &gate, &relay, stop)?;
         regions
             .iter()
             .for_each(|region| follow(region, &relay, listener, config, stop));
         let console = ConsoleConfig {
-            site: Arc::new(LiveSite::new(layout, config, regions, metrics.clone())),
+            site: Arc::new(GatewayConsoleBackend::new(
+                layout,
+                config,
+                regions,
+                metrics.clone(),
+            )),
             services: crate::console::with_query_service(&services, directory),
             gate: gate.clone(),
             networks: config.console_networks(),
         };
         let console = Arc::new(Console::start(console, stop.clone()));
         services.push(console.clone());
-        let mut backends = Backends::new(services, gate, forwarder);
+        let mut backends = ApiBackends::new(services, gate, forwarder);
         backends.metrics = Some(metrics);
         backends.browser = Some(console);
         backends.test_mode = crate::test_mode::test_mode(config, clients);

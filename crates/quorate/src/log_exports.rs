@@ -7,13 +7,13 @@ use quorate_base::NodeId;
 use quorate_cloudwatch::MetricHistory;
 use quorate_control::{CatalogError, NodeRecord, View};
 use quorate_delivery::{LogEntries, LogExport, LogJobs, LogSource, LogTarget};
-use quorate_elasticache::agent::{CacheLog, CacheLogs};
+use quorate_elasticache::agent::{CacheLog, CacheLogReader};
 use quorate_elasticache::model::LogDestination;
-use quorate_engines::logs::{EngineLog, Excerpt, LogFolder};
-use quorate_installation::reach::GatewayRegion;
-use quorate_rds::monitored::Monitored;
+use quorate_engines::logs::{EngineLogKind, LogExcerpt, LogFolder};
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_rds::monitored_instances::MonitoredInstance;
 use quorate_rds_agent::AgentHost;
-use quorate_region::transport::Router;
+use quorate_region::transport::RpcRouter;
 use quorate_sdk::{Client, run_jobs};
 use serde::{Deserialize, Serialize};
 
@@ -21,24 +21,24 @@ const METHOD: &str = "logs.export";
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-enum Log {
+enum ExportedLog {
     Database {
         server: String,
         is_aurora: bool,
-        kind: EngineLog,
+        kind: EngineLogKind,
     },
     Cache(CacheLog),
 }
 
-pub(crate) fn route(databases: Arc<AgentHost>, caches: CacheLogs, router: &mut Router) {
+pub(crate) fn route(databases: Arc<AgentHost>, caches: CacheLogReader, router: &mut RpcRouter) {
     let caches = Arc::new(caches);
     router.on(METHOD, move |_, (log, after)| {
         let databases = databases.clone();
         let caches = caches.clone();
         async move {
             match log {
-                Log::Cache(log) => caches.read(log, after).await,
-                Log::Database {
+                ExportedLog::Cache(log) => caches.read(log, after).await,
+                ExportedLog::Database {
                     server,
                     is_aurora,
                     kind,
@@ -64,21 +64,21 @@ pub(crate) fn start(regions: &[(GatewayRegion, Arc<MetricHistory>)], clients: &[
         let jobs = LogJobs {
             catalog: region.remote.catalog(),
             client: client.clone(),
-            source: NodeLogs(region.clone()),
+            source: NodeLogSource(region.clone()),
             recorder: history.recorder.clone(),
         };
         tokio::spawn(run_jobs(region.remote.catalog(), Arc::new(jobs)));
     }
 }
 
-struct NodeLogs(GatewayRegion);
+struct NodeLogSource(GatewayRegion);
 
-impl LogSource for NodeLogs {
-    type Log = (NodeId, Log);
+impl LogSource for NodeLogSource {
+    type Log = (NodeId, ExportedLog);
 
     fn exports(&self, view: &View) -> Result<Vec<LogExport<Self::Log>>, CatalogError> {
         let mut all = Vec::new();
-        for instance in Monitored::all(view)? {
+        for instance in MonitoredInstance::all(view)? {
             for &(name, kind) in &instance.logs {
                 // Export the standbys' logs too: a former primary's last lines tell why it failed.
                 let nodes = instance
@@ -90,7 +90,7 @@ impl LogSource for NodeLogs {
                     id: format!("{node}/{}/{name}", instance.server),
                     log: (
                         node.clone(),
-                        Log::Database {
+                        ExportedLog::Database {
                             server: instance.server.clone(),
                             is_aurora: instance.is_aurora,
                             kind,
@@ -110,7 +110,7 @@ impl LogSource for NodeLogs {
             };
             all.push(LogExport {
                 id: format!("{node}/{}", log.id()),
-                log: (node, Log::Cache(log)),
+                log: (node, ExportedLog::Cache(log)),
                 target,
             });
         }
@@ -126,15 +126,15 @@ impl LogSource for NodeLogs {
             .read::<NodeRecord>(node.as_str())
             .map_err(|error| error.to_string())?;
         let address = known.ok_or("its node is not registered")?.record.address;
-        let Excerpt { text, end, dropped } = self
+        let LogExcerpt { text, end, dropped } = self
             .0
             .caller
             .call(node, address, METHOD, &(log, after), TIMEOUT)
             .await
             .map_err(|error| error.to_string())?;
         let kind = match log {
-            Log::Database { kind, .. } => *kind,
-            Log::Cache(_) => EngineLog::Cache,
+            ExportedLog::Database { kind, .. } => *kind,
+            ExportedLog::Cache(_) => EngineLogKind::Cache,
         };
         Ok(LogEntries {
             entries: kind.entries(&text),

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 
 use quorate_base::NodeId;
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_elasticache::agent::member_folder;
 use quorate_elasticache::model::Cache;
-use quorate_engines::logs::EngineLog;
-use quorate_installation::layout::Layout;
-use quorate_installation::reach::GatewayRegion;
+use quorate_engines::logs::EngineLogKind;
+use quorate_installation::layout::DataFolder;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, reported_name};
 
@@ -22,7 +22,7 @@ const TAIL_BYTES_MAX: u64 = 4 << 20;
 /// Finds the log files on this host of the node or resource that `of` names, each with a label. Without `of`, finds those of all
 /// nodes.
 pub(crate) async fn find(
-    layout: &Layout,
+    layout: &DataFolder,
     regions: &[GatewayRegion],
     of: Option<&str>,
 ) -> anyhow::Result<Vec<(String, PathBuf)>> {
@@ -47,7 +47,7 @@ pub(crate) async fn find(
                 logs.extend(cluster_logs(layout, &id, &stored.id, &stored.record));
             }
             let instances = catalog.list::<Instance>().await?;
-            let is_meant = |stored: &&Stored<Instance>| {
+            let is_meant = |stored: &&StoredRecord<Instance>| {
                 let form = stored.record.cluster.as_ref();
                 reported_name(&stored.id) == id || form.is_some_and(|f| f.zone_of(&id).is_some())
             };
@@ -72,7 +72,12 @@ pub(crate) async fn find(
 }
 
 /// The logs of a cluster's members, or of one of them: those of their engines, and of their volume mounts.
-fn cluster_logs(layout: &Layout, of: &str, id: &str, cluster: &Cluster) -> Vec<(String, PathBuf)> {
+fn cluster_logs(
+    layout: &DataFolder,
+    of: &str,
+    id: &str,
+    cluster: &Cluster,
+) -> Vec<(String, PathBuf)> {
     let mut logs = Vec::new();
     for (name, member) in &cluster.members {
         let Some(node) = member.node.as_ref().filter(|_| of == id || of == name) else {
@@ -87,7 +92,7 @@ fn cluster_logs(layout: &Layout, of: &str, id: &str, cluster: &Cluster) -> Vec<(
 
 /// The log files that a member's engine may have written, for every kind of engine.
 fn engine_logs(node: &NodeId, member: &Path) -> impl Iterator<Item = (String, PathBuf)> {
-    EngineLog::ALL.into_iter().map(move |log| {
+    EngineLogKind::ALL.into_iter().map(move |log| {
         let path = log.below(member);
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         (format!("{node} {name}"), path)
@@ -95,7 +100,7 @@ fn engine_logs(node: &NodeId, member: &Path) -> impl Iterator<Item = (String, Pa
 }
 
 /// The log of each member of a cache.
-fn cache_logs(layout: &Layout, cache: &Cache) -> Vec<(String, PathBuf)> {
+fn cache_logs(layout: &DataFolder, cache: &Cache) -> Vec<(String, PathBuf)> {
     let mut logs = Vec::new();
     for (shard, its) in &cache.topology.shards {
         for (number, member) in &its.members {

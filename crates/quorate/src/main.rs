@@ -5,8 +5,9 @@
 mod access;
 mod agents;
 mod archive_check;
+mod aurora_resume;
 mod backups;
-mod cancels;
+mod catalog_reachability;
 mod certificates;
 mod cli;
 mod commands;
@@ -14,43 +15,42 @@ mod confinement;
 mod console;
 mod controllers;
 mod copies;
-mod damage;
+mod cpu_priority;
+mod cross_region_handlers;
 mod data_api;
+mod disk_rollback;
 mod engine_logs;
 mod engines;
+mod event_logging;
 mod example;
 mod fis;
 mod gateway;
-mod gateways;
-mod greeting;
-mod journal;
+mod gateway_registry;
 mod log_exports;
 mod log_files;
 mod logging;
 mod monitoring;
-mod neighbours;
 mod network;
 mod node;
 mod node_context;
 mod notifications;
-mod old_data;
-mod older_disk;
 mod open_files;
-mod outbound;
-mod owners;
-mod priority;
+mod output;
+mod plaintext_migration;
 mod proxies;
-mod reach;
-mod resume;
-mod retired;
+mod query_cancels;
+mod resource_owner_lookup;
+mod retired_copies;
+mod service_calls;
 mod shutdown;
+mod sns_topics;
+mod store_quarantine;
 mod store_scrub;
-mod table;
 mod test_mode;
 mod threads;
-mod topics;
 mod up;
 mod volume_mount;
+mod welcome_message;
 
 use std::process::ExitCode;
 
@@ -72,9 +72,9 @@ fn main() -> ExitCode {
     let first = args.next().unwrap_or_default();
     name_process(&first);
     if first == "guard" {
-        return quorate_engines::guard::main(args);
+        return quorate_engines::supervisor::main(args);
     }
-    if first == quorate_aurora::mount::MOUNT_COMMAND {
+    if first == quorate_aurora::mount_protocol::MOUNT_COMMAND {
         return volume_mount::main();
     }
     cli::run()
@@ -85,7 +85,7 @@ fn name_process(command: &std::ffi::OsStr) {
     let name = match command.to_str() {
         Some("node") => c"quorate-node",
         Some("guard") => c"quorate-guard",
-        Some(quorate_aurora::mount::MOUNT_COMMAND) => c"quorate-mount",
+        Some(quorate_aurora::mount_protocol::MOUNT_COMMAND) => c"quorate-mount",
         _ => c"quorate",
     };
     if let Err(error) = nix::sys::prctl::set_name(name) {

@@ -2,30 +2,30 @@
 
 use std::sync::Arc;
 
-use quorate_dynamodb::api::Usage;
-use quorate_insights::{HistoryCopy, InsightsRegion, InsightsService, SessionsService};
+use quorate_dynamodb::api::UsageMetrics;
+use quorate_insights::{HistoryReplica, InsightsRegion, InsightsService, SessionsService};
 use quorate_rds::events::ResourceOwner;
 use tokio::task::JoinSet;
 
 use quorate_autoscaling::{AutoScalingService, ScalingRegion, WithReplicaScaling};
-use quorate_cloudwatch::{CloudWatchService, MetricHistory, MetricReplica, WatchRegion};
+use quorate_cloudwatch::{CloudWatchRegion, CloudWatchService, MetricHistory, MetricReplica};
 use quorate_gateway::forward::Forwarder;
 use quorate_installation::config::Config;
-use quorate_installation::reach::GatewayRegion;
-use quorate_metrics::Recorder;
-use quorate_region::transport::Router;
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_metrics::MetricRecorder;
+use quorate_region::transport::RpcRouter;
 use quorate_views::metrics::record_status;
-use quorate_wire::service::Service;
+use quorate_wire::service::AwsService;
 
 use crate::agents::AgentParts;
-use crate::notifications::Events;
-use crate::topics::Topics;
+use crate::notifications::SnsEventPublisher;
+use crate::sns_topics::SnsTopicReceivers;
 
 /// Starts sending a node's metric samples. A catalog voter also stores a copy of the metric history. That store's maintenance task
 /// is returned instead of started, because it depends on the wall clock.
 pub(crate) fn of_node(
     parts: &AgentParts<'_>,
-    router: &mut Router,
+    router: &mut RpcRouter,
     tasks: &mut JoinSet<()>,
 ) -> Option<impl Future<Output = ()> + use<>> {
     let own = parts.own;
@@ -41,11 +41,8 @@ pub(crate) fn of_node(
         .then(|| MetricReplica::new(parts.folder.join("metrics"), router))?;
     let minute_s = parts.config.scaling_minute_s;
     let metrics = replica.run(voters, own.caller.clone(), minute_s);
-    let samples = HistoryCopy::new(parts.folder.join("insights"), own.cipher.clone(), router).run(
-        insights_on_node(parts),
-        own.info.id.clone(),
-        minute_s,
-    );
+    let samples = HistoryReplica::new(parts.folder.join("insights"), own.cipher.clone(), router)
+        .run(insights_on_node(parts), own.info.id.clone(), minute_s);
     Some(async {
         tokio::join!(metrics, samples);
     })
@@ -53,14 +50,14 @@ pub(crate) fn of_node(
 
 /// A gateway's client for a region's metric history, with the tasks that feed it.
 pub(crate) fn history_of(region: &GatewayRegion, config: &Config) -> Arc<MetricHistory> {
-    let recorder = Recorder::new(config.scaling_minute_s);
+    let recorder = MetricRecorder::new(config.scaling_minute_s);
     tokio::spawn(record_status(
         ResourceOwner {
             region: region.name().clone(),
             account: config.account_id.clone(),
         },
         region.remote.clone(),
-        region.surveyor(),
+        region.partition_status_client(),
         recorder.clone(),
     ));
     let history = MetricHistory::new(
@@ -74,16 +71,16 @@ pub(crate) fn history_of(region: &GatewayRegion, config: &Config) -> Arc<MetricH
 
 /// Adds CloudWatch and auto scaling above a gateway's other services.
 pub(crate) fn add_services(
-    services: &mut Vec<Arc<dyn Service>>,
+    services: &mut Vec<Arc<dyn AwsService>>,
     regions: &[(GatewayRegion, Arc<MetricHistory>)],
     config: &Config,
     forwarder: &Arc<Forwarder>,
 ) -> anyhow::Result<()> {
-    let notifier = Arc::new(Topics::new(config, forwarder.clone())?);
+    let notifier = Arc::new(SnsTopicReceivers::new(config, forwarder.clone())?);
     for (region, history) in regions {
         tokio::spawn(quorate_delivery::publish_events(
             region.remote.catalog(),
-            Events(notifier.clone()),
+            SnsEventPublisher(notifier.clone()),
             history.recorder.clone(),
         ));
     }
@@ -95,7 +92,7 @@ pub(crate) fn add_services(
     );
     services.push(SessionsService(insights.clone()).into_service());
     services.push(insights.into_service());
-    let watched = regions.iter().map(|(region, history)| WatchRegion {
+    let watched = regions.iter().map(|(region, history)| CloudWatchRegion {
         name: region.name().clone(),
         account: config.account_id.clone(),
         catalog: region.remote.catalog(),
@@ -144,8 +141,8 @@ pub(crate) fn insights_on_node(parts: &AgentParts<'_>) -> InsightsRegion {
 
 /// Creates a gateway's counters of DynamoDB requests, and spawns the tasks that store them as metrics and Contributor Insights
 /// data.
-pub(crate) fn table_usage(region: &GatewayRegion, history: &MetricHistory) -> Arc<Usage> {
-    let usage = Arc::new(Usage::default());
+pub(crate) fn table_usage(region: &GatewayRegion, history: &MetricHistory) -> Arc<UsageMetrics> {
+    let usage = Arc::new(UsageMetrics::default());
     tokio::spawn(usage.clone().report(
         region.remote.catalog().view().clone(),
         history.recorder.clone(),

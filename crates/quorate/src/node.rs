@@ -11,32 +11,32 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_base::UnixMillis;
 use quorate_control::{
-    Catalog, HealthCheck, Lease, Links, NodeRecord, Replica, Txn, follow_directory, has_twin,
-    keep_time, serve_clocks, watch_deaths,
+    Catalog, CatalogReplica, HealthCheck, Lease, NodeRecord, RegionLinks, Txn, follow_directory,
+    has_duplicate, keep_time, serve_clocks, watch_exits,
 };
 use quorate_dynamodb::host::PartitionHost;
 use quorate_installation::config::Config;
-use quorate_metrics::Recorder;
-use quorate_rds::regions::Envoy;
+use quorate_metrics::MetricRecorder;
+use quorate_rds::cross_region::CrossRegionPoller;
 use quorate_recovery::{ArchiveScrub, CatalogArchiver, encrypt_old_backups};
 use quorate_region::NodeInfo;
-use quorate_region::transport::{Router, RpcServer};
+use quorate_region::transport::{RpcRouter, RpcServer};
 use quorate_views::doctor::serve_time;
 use quorate_views::metrics::report_disk;
 use quorate_volume::SegmentHost;
 
-use crate::agents::{AgentParts, Agents, aurora_agent, cache_agent, rds_agent};
+use crate::agents::{AgentParts, NodeAgents, aurora_agent, cache_agent, rds_agent};
 use crate::archive_check::{open_archive, report_archive};
 use crate::controllers::spawn_controllers;
-use crate::damage::Store;
+use crate::disk_rollback::check_disk;
 use crate::engines::HostEngines;
 use crate::network::{source_addresses, spawn_network};
 use crate::node_context::NodeContext;
-use crate::old_data::encrypt_old_data;
-use crate::older_disk::check_disk;
-use crate::retired::RetiredUpkeep;
-use crate::shutdown::NodeStop;
-use crate::store_scrub::StoreScrubs;
+use crate::plaintext_migration::encrypt_old_data;
+use crate::retired_copies::RetiredCopyCleaner;
+use crate::shutdown::NodeShutdownTokens;
+use crate::store_quarantine::NodeStore;
+use crate::store_scrub::StoreScrubber;
 
 /// The key in a node's session for its join token's generation (renewal count), stored as four bytes.
 pub(crate) const GENERATION_KEY: &str = "generation";
@@ -49,7 +49,7 @@ pub(crate) async fn run(
     folder: PathBuf,
     added: PathBuf,
     config: Config,
-    stop: NodeStop,
+    stop: NodeShutdownTokens,
 ) -> anyhow::Result<()> {
     let own = NodeContext::load(&folder, &config)?;
     let opened = open_archive(&config);
@@ -59,7 +59,7 @@ pub(crate) async fn run(
     }
     let server = RpcServer::bind(own.info.address, &own.identity).await?;
     let server = server.with_directory(own.caller.directory().clone());
-    let mut router = Router::default();
+    let mut router = RpcRouter::default();
     let replica = own.open_replica(&folder, &config).await?;
     let catalog = own.catalog(replica.as_ref(), &mut router);
     let lease = Lease::new(config.lease());
@@ -76,11 +76,11 @@ pub(crate) async fn run(
         lease: &lease,
         archive: archive.as_ref(),
         engines: &engines,
-        recorder: &Recorder::new(config.scaling_minute_s),
+        recorder: &MetricRecorder::new(config.scaling_minute_s),
     };
     let rds = rds_agent(&parts)?;
     rds.route(&mut router);
-    crate::neighbours::route(&parts, rds.issuer.clone(), &mut router);
+    crate::cross_region_handlers::route(&parts, rds.issuer.clone(), &mut router);
     let segments = own.open_segments(&folder).await?;
     segments.route(&mut router);
     let aurora = aurora_agent(&folder, &config, &rds, &segments, &own, archive.clone());
@@ -89,12 +89,12 @@ pub(crate) async fn run(
     let dynamodb = own.open_dynamodb(&folder, &config, &catalog, parts.recorder);
     let dynamodb = dynamodb.await?;
     dynamodb.route(&mut router);
-    let agents = Agents::new(rds, aurora, caches, &parts, &mut router)?;
+    let agents = NodeAgents::new(rds, aurora, caches, &parts, &mut router)?;
     let (has_time, is_alone) = (CancellationToken::new(), CancellationToken::new());
     let mut tasks = spawn_upkeep(&parts, replica.as_ref(), &has_time, &mut router);
     tasks.spawn(keep_session(&parts, &is_alone));
     spawn_network(&parts, (&is_alone, &stop.all), &mut router, &mut tasks)?;
-    let scrubs = StoreScrubs::route(&folder, segments.clone(), &mut router);
+    let scrubs = StoreScrubber::route(&folder, segments.clone(), &mut router);
 
     let old_data = encrypt_old_data(folder.clone(), segments.clone(), lease.clone());
     tasks.spawn(old_data);
@@ -106,7 +106,7 @@ pub(crate) async fn run(
     tasks.spawn(after(&has_time, dynamodb.clone().run(stop.all.clone())));
     if let Some(replica) = &replica {
         let on_end = agents.on_end(PartitionHost::on_end(&dynamodb));
-        tasks.spawn(watch_deaths(replica.clone(), own.caller.clone(), on_end));
+        tasks.spawn(watch_exits(replica.clone(), own.caller.clone(), on_end));
         tasks.spawn(after(&has_time, decide(&parts, replica, &dynamodb, &stop)));
     }
     agents.spawn_upkeep(&mut tasks, engines);
@@ -135,7 +135,11 @@ pub(crate) async fn run(
     bail!("this node's {why}")
 }
 
-async fn shut_down(mut tasks: JoinSet<()>, replica: Option<&Arc<Replica>>, own: &NodeContext) {
+async fn shut_down(
+    mut tasks: JoinSet<()>,
+    replica: Option<&Arc<CatalogReplica>>,
+    own: &NodeContext,
+) {
     tracing::info!(node = %own.info.id, "node stops");
     tasks.shutdown().await;
     if let Some(replica) = replica {
@@ -147,7 +151,7 @@ async fn shut_down(mut tasks: JoinSet<()>, replica: Option<&Arc<Replica>>, own: 
 async fn work_until_damage(
     work: impl Future<Output = anyhow::Result<()>>,
     damage: impl Future<Output = std::io::Result<String>>,
-    stop: &NodeStop,
+    stop: &NodeShutdownTokens,
 ) -> anyhow::Result<()> {
     let mut work = std::pin::pin!(work);
     let why = tokio::select! {
@@ -162,9 +166,9 @@ async fn work_until_damage(
 /// Spawns the node's maintenance tasks: clock checks, reports, and the catalog's backup.
 fn spawn_upkeep(
     parts: &AgentParts<'_>,
-    replica: Option<&Arc<Replica>>,
+    replica: Option<&Arc<CatalogReplica>>,
     has_time: &CancellationToken,
-    router: &mut Router,
+    router: &mut RpcRouter,
 ) -> JoinSet<()> {
     let AgentParts {
         folder,
@@ -173,7 +177,7 @@ fn spawn_upkeep(
         lease,
         ..
     } = *parts;
-    quorate_control::stay(router);
+    quorate_control::serve_exit_watch(router);
     serve_time(router);
     serve_clocks(router);
     quorate_region::api_certificate::route(own.identity.clone(), router);
@@ -201,7 +205,7 @@ fn spawn_upkeep(
         has_time.clone(),
     ));
     tasks.spawn(report_disk(folder.to_owned(), lease.clone()));
-    let retired = RetiredUpkeep {
+    let retired = RetiredCopyCleaner {
         folder: folder.to_owned(),
         own: own.clone(),
         owner: own.owner(parts.config),
@@ -256,9 +260,9 @@ fn after<F: Future<Output = ()>>(
 /// Runs the controllers until the region stops. Engines then stop on all nodes, which must not trigger failovers.
 fn decide(
     parts: &AgentParts<'_>,
-    replica: &Arc<Replica>,
+    replica: &Arc<CatalogReplica>,
     tables: &Arc<PartitionHost>,
-    stop: &NodeStop,
+    stop: &NodeShutdownTokens,
 ) -> impl Future<Output = ()> + use<> {
     let replica = replica.clone();
     let tables = tables.clone();
@@ -266,9 +270,9 @@ fn decide(
     let config = parts.config.clone();
     let archive = parts.archive.cloned();
     let owner = parts.own.owner(&config);
-    let envoy = Envoy {
+    let envoy = CrossRegionPoller {
         catalog: parts.catalog.clone(),
-        links: Links::new(parts.catalog.view().clone()),
+        links: RegionLinks::new(parts.catalog.view().clone()),
         archive: archive.clone(),
         owner: owner.clone(),
         scratch: parts.folder.join("arriving"),
@@ -299,21 +303,21 @@ fn keep_session(
 
 /// Waits until one of the node's logs stops accepting writes, and returns which and why.
 async fn stopped_log(
-    replica: Option<&Arc<Replica>>,
+    replica: Option<&Arc<CatalogReplica>>,
     segments: &SegmentHost,
     dynamodb: &PartitionHost,
-) -> (Store, String) {
+) -> (NodeStore, String) {
     let (store, log, why) = tokio::select! {
-        why = broken(replica) => (Store::Catalog, "copy of the catalog", why.to_string()),
-        why = segments.stopped() => (Store::Segments, "log of segments", why.to_string()),
-        why = dynamodb.stopped() => (Store::Tables, "log of DynamoDB partitions", why.to_string()),
+        why = broken(replica) => (NodeStore::Catalog, "copy of the catalog", why.to_string()),
+        why = segments.stopped() => (NodeStore::Segments, "log of segments", why.to_string()),
+        why = dynamodb.stopped() => (NodeStore::Tables, "log of DynamoDB partitions", why.to_string()),
     };
     (store, format!("{log} has stopped and the node ends: {why}"))
 }
 
 /// Waits until this node's catalog replica stops by itself, as after a failed fsync, and returns the reason. Never returns on a
 /// node without a catalog replica.
-async fn broken(replica: Option<&Arc<Replica>>) -> String {
+async fn broken(replica: Option<&Arc<CatalogReplica>>) -> String {
     match replica {
         Some(replica) => replica.stopped().await,
         None => std::future::pending().await,
@@ -322,7 +326,7 @@ async fn broken(replica: Option<&Arc<Replica>>) -> String {
 
 /// Joins the catalog's Raft group if this node votes. Fails if another process runs as this node, and sets `is_alone` if none does.
 async fn join_region(
-    replica: Option<&Arc<Replica>>,
+    replica: Option<&Arc<CatalogReplica>>,
     own: &NodeContext,
     config: &Config,
     is_alone: &CancellationToken,
@@ -335,7 +339,7 @@ async fn join_region(
     };
     let refuse_twin = async {
         let NodeInfo { id, address, .. } = &own.info;
-        if has_twin(id, own.voters.clone(), own.caller.clone(), config.lease()).await {
+        if has_duplicate(id, own.voters.clone(), own.caller.clone(), config.lease()).await {
             bail!(
                 "another host runs as node {id}, at {address}. This one is a copy of it, and is refused: empty its data folder, and \
                  join with `quorate region add`"

@@ -9,31 +9,31 @@ use anyhow::{Context, bail};
 use quorate_archive::Archive;
 use quorate_cipher::Cipher;
 use quorate_consensus::{GroupConfig, Voter};
-use quorate_control::{Catalog, Remote, Replica, View};
-use quorate_dynamodb::host::{HeatLimits, HostConfig, PartitionHost};
+use quorate_control::{Catalog, CatalogReplica, RemoteCatalog, View};
+use quorate_dynamodb::host::{HotPartitionLimits, PartitionHost, PartitionHostConfig};
 use quorate_installation::config::Config;
 use quorate_installation::data_key::{RootKeys, unlock_tables};
-use quorate_installation::reach::{GatewayRegion, keep_directory, voters};
-use quorate_metrics::Recorder;
+use quorate_installation::region_clients::{GatewayRegion, keep_directory, voters};
+use quorate_metrics::MetricRecorder;
 use quorate_rds::events::ResourceOwner;
-use quorate_recovery::{RegionKeys, await_current_voter, landmark_of};
-use quorate_region::transport::{Caller, Router};
-use quorate_region::{Identity, NodeInfo, PeerRole};
+use quorate_recovery::{RegionKeys, await_current_voter, marker_folder_of};
+use quorate_region::transport::{RpcClient, RpcRouter};
+use quorate_region::{NodeInfo, PeerRole, ProcessIdentity};
 use quorate_volume::SegmentHost;
-use quorate_volume::store::Options;
+use quorate_volume::store::SegmentStoreOptions;
 
-use crate::damage::Store;
+use crate::store_quarantine::NodeStore;
 
 /// This node's identity, address, encryption keys and RPC client.
 #[derive(Clone)]
 pub(crate) struct NodeContext {
-    pub(crate) identity: Identity,
+    pub(crate) identity: ProcessIdentity,
     pub(crate) info: NodeInfo,
     pub(crate) voters: Vec<Voter>,
     /// Encrypts the node's stores.
     pub(crate) cipher: Cipher,
     data_key: quorate_cipher::Key,
-    pub(crate) caller: Arc<Caller>,
+    pub(crate) caller: Arc<RpcClient>,
 }
 
 impl NodeContext {
@@ -49,7 +49,7 @@ impl NodeContext {
     pub(crate) fn region(&self) -> GatewayRegion {
         GatewayRegion {
             identity: self.identity.clone(),
-            remote: Remote::follow(self.voters.clone(), self.caller.clone()),
+            remote: RemoteCatalog::follow(self.voters.clone(), self.caller.clone()),
             caller: self.caller.clone(),
         }
     }
@@ -70,7 +70,7 @@ impl NodeContext {
     }
 
     pub(crate) fn load(folder: &Path, config: &Config) -> anyhow::Result<NodeContext> {
-        let identity = Identity::load(&folder.join("identity"))
+        let identity = ProcessIdentity::load(&folder.join("identity"))
             .context("a node needs its identity: join with a token from `quorate region token`")?;
         let PeerRole::Node(id) = &identity.role else {
             bail!("the identity in {} is a gateway's", folder.display());
@@ -81,7 +81,7 @@ impl NodeContext {
             .context("the identity names a node that is in no map")?
             .clone();
         let data_key = RootKeys::of(config)?.data_key_of(folder)?;
-        let caller = Arc::new(Caller::new(&identity)?);
+        let caller = Arc::new(RpcClient::new(&identity)?);
         keep_directory(&caller, folder)?;
         Ok(NodeContext {
             cipher: Cipher::new(data_key.clone()),
@@ -99,9 +99,9 @@ impl NodeContext {
         folder: &Path,
         config: &Config,
         catalog: &Catalog,
-        recorder: &Recorder,
+        recorder: &MetricRecorder,
     ) -> anyhow::Result<Arc<PartitionHost>> {
-        let host = |folder| HostConfig {
+        let host = |folder| PartitionHostConfig {
             cipher: self.cipher.clone(),
             own: Voter {
                 node: self.info.id.clone(),
@@ -109,7 +109,7 @@ impl NodeContext {
             },
             folder,
             split_bytes: config.dynamodb_split_bytes,
-            split_heat: HeatLimits {
+            split_heat: HotPartitionLimits {
                 reads: config.dynamodb_split_heat_reads,
                 writes: config.dynamodb_split_heat_writes,
             },
@@ -123,8 +123,8 @@ impl NodeContext {
             Ok(PartitionHost::open(host(folder), catalog.clone(), self.caller.clone()).await?)
         };
         // Unlock the encrypted folder first: while it is locked, the file that marks it as damaged cannot be seen.
-        unlock_tables(&folder.join(Store::Tables.name()), &self.data_key)?;
-        Store::Tables.open(folder, open).await
+        unlock_tables(&folder.join(NodeStore::Tables.name()), &self.data_key)?;
+        NodeStore::Tables.open(folder, open).await
     }
 
     /// Opens the segments of volumes on this node.
@@ -132,14 +132,14 @@ impl NodeContext {
         let open = async |folder: PathBuf| {
             let id = self.info.id.clone();
             let caller = self.caller.clone();
-            let options = Options {
+            let options = SegmentStoreOptions {
                 cipher: self.cipher.clone(),
-                ..Options::default()
+                ..SegmentStoreOptions::default()
             };
             let opening = move || SegmentHost::open(&folder, id, caller, options);
             Ok(tokio::task::spawn_blocking(opening).await??)
         };
-        Store::Segments.open(folder, open).await
+        NodeStore::Segments.open(folder, open).await
     }
 
     /// Opens the catalog's replica, if this node votes.
@@ -147,7 +147,7 @@ impl NodeContext {
         &self,
         folder: &Path,
         config: &Config,
-    ) -> anyhow::Result<Option<Arc<Replica>>> {
+    ) -> anyhow::Result<Option<Arc<CatalogReplica>>> {
         if !self.info.voter {
             return Ok(None);
         }
@@ -160,12 +160,12 @@ impl NodeContext {
             let caller = self.caller.clone();
             let group = GroupConfig {
                 cipher: self.cipher.clone(),
-                had_log: Store::Catalog.was_set_aside(folder)?,
+                had_log: NodeStore::Catalog.was_set_aside(folder)?,
                 ..GroupConfig::default()
             };
-            Ok(Replica::open(&own, voters, &raft, &group, config.lease(), caller).await?)
+            Ok(CatalogReplica::open(&own, voters, &raft, &group, config.lease(), caller).await?)
         };
-        Store::Catalog.open(folder, open).await.map(Some)
+        NodeStore::Catalog.open(folder, open).await.map(Some)
     }
 
     /// Gives the archive the region's keys, and has it refuse writes where it is not the region's.
@@ -173,17 +173,21 @@ impl NodeContext {
         let (region, catalog) = (self.identity.map.region.clone(), view.clone());
         archive
             .with_keys(RegionKeys(view.clone()))
-            .with_landmark(move || landmark_of(&region, &catalog))
+            .with_landmark(move || marker_folder_of(&region, &catalog))
     }
 
     /// The catalog client. It uses this node's replica, which it also exposes to other nodes, or else the voters.
-    pub(crate) fn catalog(&self, replica: Option<&Arc<Replica>>, router: &mut Router) -> Catalog {
+    pub(crate) fn catalog(
+        &self,
+        replica: Option<&Arc<CatalogReplica>>,
+        router: &mut RpcRouter,
+    ) -> Catalog {
         match replica {
             Some(replica) => {
                 replica.route(router);
                 replica.catalog()
             }
-            None => Remote::follow(self.voters.clone(), self.caller.clone()).catalog(),
+            None => RemoteCatalog::follow(self.voters.clone(), self.caller.clone()).catalog(),
         }
     }
 }

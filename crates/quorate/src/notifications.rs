@@ -3,25 +3,25 @@
 use std::sync::Arc;
 
 use quorate_base::{Revision, UnixMillis};
-use quorate_control::{CatalogError, Dated, Stored, View, key_of};
-use quorate_delivery::{Message, Published, Publisher, Subscription};
+use quorate_control::{CatalogError, StoredRecord, TimestampedEvent, View, key_of};
+use quorate_delivery::{EventPublisher, SnsMessage, TopicSubscription, TransactionEvents};
 use quorate_elasticache::model::{Cache, Event as CacheEvent, EventSource};
 use quorate_rds::model::{Event, EventSubscription};
 
-use crate::topics::Topics;
+use crate::sns_topics::SnsTopicReceivers;
 
 /// The id prefix of RDS's event subscriptions.
 const OF_RDS: &str = "rds:";
 const OF_CACHE: &str = "cache:";
 
-pub(crate) struct Events(pub(crate) Arc<Topics>);
+pub(crate) struct SnsEventPublisher(pub(crate) Arc<SnsTopicReceivers>);
 
 /// The SNS messages of the earliest catalog transaction that wrote events matching `is_wanted`.
-fn first<E: Dated>(
+fn first<E: TimestampedEvent>(
     view: &View,
-    is_wanted: impl Fn(&Stored<E>) -> bool,
-    message: impl Fn(&E) -> Result<Message, CatalogError>,
-) -> Result<Option<Published>, CatalogError> {
+    is_wanted: impl Fn(&StoredRecord<E>) -> bool,
+    message: impl Fn(&E) -> Result<SnsMessage, CatalogError>,
+) -> Result<Option<TransactionEvents>, CatalogError> {
     let events = view.table::<E>()?;
     let wanted = || events.iter().filter(|it| is_wanted(it));
     let Some(revision) = wanted().map(|it| it.revision).min() else {
@@ -36,7 +36,7 @@ fn first<E: Dated>(
     )))
 }
 
-impl Publisher for Events {
+impl EventPublisher for SnsEventPublisher {
     fn inputs(&self) -> Vec<String> {
         vec![
             key_of::<Event>(""),
@@ -46,18 +46,18 @@ impl Publisher for Events {
         ]
     }
 
-    fn subscriptions(&self, view: &View) -> Result<Vec<Subscription>, CatalogError> {
+    fn subscriptions(&self, view: &View) -> Result<Vec<TopicSubscription>, CatalogError> {
         let of_rds = view
             .select(|it: &EventSubscription| it.is_enabled)?
             .into_iter()
-            .map(|it| Subscription {
+            .map(|it| TopicSubscription {
                 id: format!("{OF_RDS}{}", it.id),
                 topic: it.record.topic,
                 since: it.record.created_at,
             });
         let caches = view.table::<Cache>()?;
         let of_caches = caches.iter().filter_map(|it| {
-            Some(Subscription {
+            Some(TopicSubscription {
                 topic: it.record.settings.active_topic()?.to_owned(),
                 id: format!("{OF_CACHE}{}", it.id),
                 since: it.record.created_at,
@@ -72,13 +72,13 @@ impl Publisher for Events {
         id: &str,
         after: Revision,
         since: UnixMillis,
-    ) -> Result<Option<Published>, CatalogError> {
+    ) -> Result<Option<TransactionEvents>, CatalogError> {
         if let Some(name) = id.strip_prefix(OF_CACHE) {
             let is_active = view
                 .table::<Cache>()?
                 .get(name)
                 .is_none_or(|it| it.record.settings.active_topic().is_some());
-            let is_wanted = |it: &Stored<CacheEvent>| {
+            let is_wanted = |it: &StoredRecord<CacheEvent>| {
                 is_active
                     && it.revision > after
                     && it.record.at >= since
@@ -89,9 +89,9 @@ impl Publisher for Events {
                     )
             };
             return first(view, is_wanted, |event| {
-                Ok(Message {
+                Ok(SnsMessage {
                     body: event.notification().to_string(),
-                    ..Message::default()
+                    ..SnsMessage::default()
                 })
             });
         }
@@ -107,7 +107,7 @@ impl Publisher for Events {
             .max()
             .filter(|last| *last > after);
         let message = |event: &Event| {
-            Ok(Message {
+            Ok(SnsMessage {
                 subject: Some(String::from("RDS Notification Message")),
                 body: quorate_rds_api::sns_message(event, view)?.to_string(),
                 attributes: vec![
@@ -118,7 +118,7 @@ impl Publisher for Events {
         };
         let found = first(
             view,
-            |it: &Stored<Event>| {
+            |it: &StoredRecord<Event>| {
                 it.revision > after
                     && it.record.at >= since
                     && quorate_rds_api::subscription_covers(&subscription.record, &it.record)
@@ -133,7 +133,7 @@ impl Publisher for Events {
         self.0.reaches(topic)
     }
 
-    async fn publish(&self, topic: &str, message: &Message) -> Result<(), String> {
+    async fn publish(&self, topic: &str, message: &SnsMessage) -> Result<(), String> {
         self.0.publish(topic, message).await
     }
 }

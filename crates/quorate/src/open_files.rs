@@ -19,24 +19,24 @@ pub(crate) fn raise_limit() -> nix::Result<()> {
 
 /// A gateway's connection limits, so that the API and the relays cannot exhaust each other's file descriptors.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct ConnectionsMax {
+pub(crate) struct ConnectionLimits {
     /// The most API connections.
     pub(crate) api: usize,
     /// File descriptors for connections to endpoints.
     pub(crate) relay_files: usize,
 }
 
-impl ConnectionsMax {
+impl ConnectionLimits {
     /// Derives the limits from this process's file descriptor limit, with at most `api` for the API.
-    pub(crate) fn find(api: usize) -> nix::Result<ConnectionsMax> {
+    pub(crate) fn find(api: usize) -> nix::Result<ConnectionLimits> {
         let (files, _) = getrlimit(Resource::RLIMIT_NOFILE)?;
-        Ok(ConnectionsMax::share(files, api))
+        Ok(ConnectionLimits::share(files, api))
     }
 
-    fn share(files: u64, api: usize) -> ConnectionsMax {
+    fn share(files: u64, api: usize) -> ConnectionLimits {
         let relay_files = files.saturating_sub(KEPT).max(files / 4);
         let count = |files| usize::try_from(files).unwrap_or(usize::MAX);
-        ConnectionsMax {
+        ConnectionLimits {
             api: api.min(count(files / 2)),
             relay_files: count(relay_files),
         }
@@ -55,8 +55,8 @@ mod tests {
             (65_536, 4_096, 59_536),
         ];
         for (files, api, relay_files) in cases {
-            let shared = ConnectionsMax::share(files, 4_096);
-            assert_eq!(shared, ConnectionsMax { api, relay_files });
+            let shared = ConnectionLimits::share(files, 4_096);
+            assert_eq!(shared, ConnectionLimits { api, relay_files });
         }
     }
 }

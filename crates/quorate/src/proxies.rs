@@ -7,15 +7,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use quorate_base::{Boxed, RegionName};
+use quorate_base::{BoxedFuture, RegionName};
 use quorate_cloudwatch::MetricHistory;
 use quorate_control::{gateway_names, key_of};
 use quorate_gateway::front_door::ListenerTls;
-use quorate_gateway::relay::{Relay, Terminator};
-use quorate_iam::Gate;
+use quorate_gateway::relay::{LocalEndpointServer, Relay};
+use quorate_iam::Authorizer;
 use quorate_installation::config::Config;
-use quorate_installation::reach::GatewayRegion;
-use quorate_proxies::{GatewayServices, Proxies, Site};
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_proxies::{GatewayServices, ProxyDependencies, RegionProxies};
 use quorate_rds::proxies::{Proxy, is_proxy_endpoint};
 use quorate_region::PeerRole;
 use quorate_region::api_certificate::is_signable;
@@ -28,9 +28,9 @@ use tokio_util::sync::CancellationToken;
 /// The most names in a certificate that a node signs. Further endpoints are verified by their DNS names only.
 const NAMES_MAX: usize = 256;
 
-struct AllProxies(BTreeMap<RegionName, Arc<Proxies>>);
+struct ProxiesByRegion(BTreeMap<RegionName, Arc<RegionProxies>>);
 
-impl Terminator for AllProxies {
+impl LocalEndpointServer for ProxiesByRegion {
     fn serves(&self, endpoint_id: &str) -> bool {
         is_proxy_endpoint(endpoint_id)
     }
@@ -44,20 +44,20 @@ impl Terminator for AllProxies {
         endpoint_id: &'a str,
         region: &'a RegionName,
         client: TcpStream,
-    ) -> Boxed<'a, io::Result<()>> {
+    ) -> BoxedFuture<'a, io::Result<()>> {
         Box::pin(self.0[region].serve(endpoint_id, client))
     }
 }
 
 #[derive(Clone)]
-struct Services {
+struct ProxyGatewayServices {
     region: GatewayRegion,
     config: Config,
     relay: Relay,
     tls: ListenerTls,
 }
 
-impl Services {
+impl ProxyGatewayServices {
     /// The DNS names and IP addresses for the DB proxies' TLS certificate; empty without proxies.
     fn certificate_names(&self) -> anyhow::Result<Vec<String>> {
         let proxies = self.region.remote.catalog().view().list::<Proxy>()?;
@@ -103,7 +103,7 @@ impl Services {
 }
 
 #[async_trait]
-impl GatewayServices for Services {
+impl GatewayServices for ProxyGatewayServices {
     async fn acceptor(&self) -> TlsAcceptor {
         let mut config = rustls::ServerConfig::clone(self.tls.acceptor().await.config());
         config.alpn_protocols = vec![b"postgresql".to_vec()];
@@ -152,13 +152,13 @@ pub(crate) fn start(
     regions: &[(GatewayRegion, Arc<MetricHistory>)],
     clients: &[Client],
     config: &Config,
-    gate: &Arc<Gate>,
+    gate: &Arc<Authorizer>,
     relay: &Relay,
     stop: &CancellationToken,
 ) -> anyhow::Result<()> {
     let mut all = BTreeMap::new();
     for ((region, history), client) in regions.iter().zip(clients.iter().cloned()) {
-        let services = Services {
+        let services = ProxyGatewayServices {
             region: region.clone(),
             config: config.clone(),
             relay: relay.clone(),
@@ -172,7 +172,7 @@ pub(crate) fn start(
             PeerRole::Gateway(name) => name.clone(),
             other => format!("{other:?}"),
         };
-        let site = Site {
+        let site = ProxyDependencies {
             gateway,
             catalog: region.remote.catalog(),
             client,
@@ -182,8 +182,11 @@ pub(crate) fn start(
             recorder: history.recorder.clone(),
             services: Box::new(services),
         };
-        all.insert(region.name().clone(), Proxies::start(site, stop.clone()));
+        all.insert(
+            region.name().clone(),
+            RegionProxies::start(site, stop.clone()),
+        );
     }
-    relay.set_terminator(Arc::new(AllProxies(all)));
+    relay.set_terminator(Arc::new(ProxiesByRegion(all)));
     Ok(())
 }

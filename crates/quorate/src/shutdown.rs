@@ -10,14 +10,14 @@ pub(crate) const STOP_ENGINES: &[u8] = b"stop engines\n";
 
 /// The cancellation tokens for the two stages of a node's shutdown.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct NodeStop {
+pub(crate) struct NodeShutdownTokens {
     /// Stops the engines.
     pub(crate) engines: CancellationToken,
     /// The token that stops the whole node, including the services that other nodes' engines need while they shut down.
     pub(crate) all: CancellationToken,
 }
 
-impl NodeStop {
+impl NodeShutdownTokens {
     pub(crate) fn everything(&self) {
         self.all.cancel();
         self.engines.cancel();
@@ -63,8 +63,8 @@ pub(crate) fn of_region(is_passing: bool) -> anyhow::Result<CancellationToken> {
 }
 
 /// A node's shutdown tokens: cancelled by a signal, or by its parent through standard input.
-pub(crate) fn of_node(has_parent: bool) -> anyhow::Result<NodeStop> {
-    let stop = NodeStop::default();
+pub(crate) fn of_node(has_parent: bool) -> anyhow::Result<NodeShutdownTokens> {
+    let stop = NodeShutdownTokens::default();
     let signalled = on_signals()?;
     let stopped = stop.clone();
     tokio::spawn(async move {
@@ -78,7 +78,7 @@ pub(crate) fn of_node(has_parent: bool) -> anyhow::Result<NodeStop> {
 }
 
 /// The first message stops engines; the end of standard input, when `quorate up` is gone, stops everything.
-fn with_parent(stop: &NodeStop) {
+fn with_parent(stop: &NodeShutdownTokens) {
     let stop = stop.clone();
     // Use a plain thread: a Tokio runtime cannot shut down while one of its threads blocks on a read.
     std::thread::spawn(move || {

@@ -12,20 +12,20 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{Lease, Remote};
+use quorate_control::{Lease, RemoteCatalog};
 use quorate_disposal::{RetiredCopies, RetiredCopy};
-use quorate_dynamodb::survey::Surveyor;
+use quorate_dynamodb::status_report::TableStatusCollector;
 use quorate_installation::config::Config;
 use quorate_journal::note_damage;
-use quorate_region::transport::{Requester, Router};
+use quorate_region::transport::{RpcPeer, RpcRouter};
 use quorate_views::status::region_status;
 use quorate_volume::SegmentHost;
 use quorate_volume::protocol::VolumeId;
 
-use crate::damage::Store;
 use crate::node_context::NodeContext;
+use crate::store_quarantine::NodeStore;
 
-/// The RPC method. It takes a [`StoreOrder`], and returns [`NodeCopies`].
+/// The RPC method. It takes a [`StoreCommand`], and returns [`NodeCopies`].
 pub(crate) const STORE_METHOD: &str = "node.stores";
 
 /// The RPC method that scrubs a volume's pages. It takes the volume's id, and returns the number of damaged ones.
@@ -40,16 +40,16 @@ const HEALTHY_POLLS_MIN: u32 = 3;
 
 /// An order that a node carries out before it describes its stores.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) enum StoreOrder {
+pub(crate) enum StoreCommand {
     Describe,
-    Scrub(Store),
+    Scrub(NodeStore),
     /// Treat the store as damaged.
-    Rebuild(Store),
+    Rebuild(NodeStore),
 }
 
 /// The last scrub of a store since its node started.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct StoreScrub {
+pub(crate) struct StoreScrubResult {
     pub(crate) began_at: UnixMillis,
     /// The database in it that is to be refilled, and why.
     pub(crate) damage: Option<(PathBuf, String)>,
@@ -58,24 +58,24 @@ pub(crate) struct StoreScrub {
 /// The state of a node's stores, and the copies that it keeps out of service.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct NodeCopies {
-    pub(crate) scrubs: BTreeMap<Store, StoreScrub>,
+    pub(crate) scrubs: BTreeMap<NodeStore, StoreScrubResult>,
     pub(crate) retired: Vec<RetiredCopy>,
 }
 
 /// The scrubs of one node's stores.
 #[derive(Clone)]
-pub(crate) struct StoreScrubs {
+pub(crate) struct StoreScrubber {
     folder: PathBuf,
-    last: watch::Sender<BTreeMap<Store, StoreScrub>>,
+    last: watch::Sender<BTreeMap<NodeStore, StoreScrubResult>>,
 }
 
-impl StoreScrubs {
+impl StoreScrubber {
     pub(crate) fn route(
         folder: &Path,
         segments: Arc<SegmentHost>,
-        router: &mut Router,
-    ) -> StoreScrubs {
-        router.on(PAGES_METHOD, move |_: Requester, volume: String| {
+        router: &mut RpcRouter,
+    ) -> StoreScrubber {
+        router.on(PAGES_METHOD, move |_: RpcPeer, volume: String| {
             let segments = segments.clone();
             async move {
                 segments
@@ -84,12 +84,12 @@ impl StoreScrubs {
                     .map_err(|error| error.to_string())
             }
         });
-        let scrubs = StoreScrubs {
+        let scrubs = StoreScrubber {
             folder: folder.to_owned(),
             last: watch::Sender::default(),
         };
         let serving = scrubs.clone();
-        router.on(STORE_METHOD, move |_: Requester, order: StoreOrder| {
+        router.on(STORE_METHOD, move |_: RpcPeer, order: StoreCommand| {
             let serving = serving.clone();
             async move {
                 serving
@@ -101,11 +101,11 @@ impl StoreScrubs {
         scrubs
     }
 
-    async fn answer(&self, order: StoreOrder) -> io::Result<NodeCopies> {
+    async fn answer(&self, order: StoreCommand) -> io::Result<NodeCopies> {
         match order {
-            StoreOrder::Describe => {}
-            StoreOrder::Scrub(store) => self.scrub(store).await,
-            StoreOrder::Rebuild(store) => {
+            StoreCommand::Describe => {}
+            StoreCommand::Scrub(store) => self.scrub(store).await,
+            StoreCommand::Rebuild(store) => {
                 let first = store
                     .databases(&self.folder)
                     .into_iter()
@@ -122,16 +122,16 @@ impl StoreScrubs {
         })
     }
 
-    async fn scrub(&self, store: Store) {
+    async fn scrub(&self, store: NodeStore) {
         let began_at = UnixMillis::now();
         self.record(store, began_at, store.scrub(&self.folder).await);
     }
 
-    fn record(&self, store: Store, began_at: UnixMillis, damage: Option<(PathBuf, String)>) {
+    fn record(&self, store: NodeStore, began_at: UnixMillis, damage: Option<(PathBuf, String)>) {
         self.last.send_modify(|last| {
             // Damage that was found stands until the store is refilled.
             let damage = last.remove(&store).and_then(|it| it.damage).or(damage);
-            last.insert(store, StoreScrub { began_at, damage });
+            last.insert(store, StoreScrubResult { began_at, damage });
         });
     }
 
@@ -174,7 +174,7 @@ impl StoreScrubs {
         }
         tokio::time::sleep(every.min(FIRST_SCRUB_AFTER)).await;
         loop {
-            for store in Store::ALL {
+            for store in NodeStore::ALL {
                 self.scrub(store).await;
             }
             tokio::time::sleep(every).await;
@@ -184,7 +184,7 @@ impl StoreScrubs {
 
 async fn await_turn(own: &NodeContext) {
     let region = own.region();
-    let (remote, surveyor) = (region.remote.clone(), region.surveyor());
+    let (remote, surveyor) = (region.remote.clone(), region.partition_status_client());
     let mut polls = 0;
     while polls < HEALTHY_POLLS_MIN {
         tokio::time::sleep(POLL_EVERY).await;
@@ -196,13 +196,17 @@ async fn await_turn(own: &NodeContext) {
     }
 }
 
-async fn is_turn(own: &NodeId, remote: &Arc<Remote>, surveyor: &Surveyor) -> bool {
+async fn is_turn(
+    own: &NodeId,
+    remote: &Arc<RemoteCatalog>,
+    surveyor: &TableStatusCollector,
+) -> bool {
     let status = region_status(&own.zone().region(), remote, Some(surveyor)).await;
     status.is_ok_and(|status| {
         let first = status
             .nodes
             .iter()
             .find(|node| node.warnings.contains_key(SUBJECT));
-        status.lacks().is_empty() && first.is_some_and(|first| first.node == *own)
+        status.missing_redundancy().is_empty() && first.is_some_and(|first| first.node == *own)
     })
 }

@@ -1,9 +1,9 @@
 //! Wires test mode into a gateway, including the reset that deletes one access key's tables.
 
 use quorate_dynamodb::api::table_prefix;
-use quorate_gateway::front_door::{KeyReset, TestMode};
+use quorate_gateway::front_door::{AccessKeyResetFn, TestMode};
 use quorate_installation::config::Config;
-use quorate_sdk::{Actor, ApiError, Client};
+use quorate_sdk::{ApiError, CallerIdentity, Client};
 use quorate_wire::client::texts;
 use serde_json::json;
 
@@ -13,9 +13,9 @@ pub(crate) fn test_mode(config: &Config, clients: Vec<Client>) -> Option<TestMod
         account: config.account_id.clone(),
         regions: clients.iter().map(|client| client.region.clone()).collect(),
         runtime: tokio::runtime::Handle::current(),
-        reset_key: config
-            .tables_per_key
-            .then(|| -> KeyReset { Box::new(move |key| Box::pin(reset(clients.clone(), key))) }),
+        reset_key: config.tables_per_key.then(|| -> AccessKeyResetFn {
+            Box::new(move |key| Box::pin(reset(clients.clone(), key)))
+        }),
     })
 }
 
@@ -23,7 +23,7 @@ async fn reset(clients: Vec<Client>, key: String) -> Result<(), String> {
     table_prefix(&key)
         .ok_or("An empty key, or one that begins with AKIA or ASIA, has no tables of its own.")?;
     for client in clients {
-        delete_tables(&client.acting_as(Actor::authorized(&key)))
+        delete_tables(&client.acting_as(CallerIdentity::authorized(&key)))
             .await
             .map_err(|error| error.to_string())?;
     }

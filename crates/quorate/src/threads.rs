@@ -9,28 +9,28 @@ const THREADS: usize = 4;
 const CLEAN_UP_MAX: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// A pool whose tasks end with it.
-pub(crate) struct Threads {
+pub(crate) struct ThreadPool {
     runtime: Option<Runtime>,
     /// Whether dropping the pool waits until its tasks have been dropped.
     is_awaited: bool,
 }
 
-impl Threads {
-    pub(crate) fn start(name: &str) -> std::io::Result<Threads> {
+impl ThreadPool {
+    pub(crate) fn start(name: &str) -> std::io::Result<ThreadPool> {
         let runtime = Builder::new_multi_thread()
             .worker_threads(THREADS)
             .thread_name(name)
             .enable_all()
             .build()?;
-        Ok(Threads {
+        Ok(ThreadPool {
             runtime: Some(runtime),
             is_awaited: false,
         })
     }
 
     /// A pool whose tasks clean up when they are dropped, so that the process must not exit before.
-    pub(crate) fn start_awaited(name: &str) -> std::io::Result<Threads> {
-        let mut threads = Threads::start(name)?;
+    pub(crate) fn start_awaited(name: &str) -> std::io::Result<ThreadPool> {
+        let mut threads = ThreadPool::start(name)?;
         threads.is_awaited = true;
         Ok(threads)
     }
@@ -54,7 +54,7 @@ impl Threads {
     }
 }
 
-impl Drop for Threads {
+impl Drop for ThreadPool {
     fn drop(&mut self) {
         match self.runtime.take() {
             // Tokio refuses to wait on a thread that runs tasks.

@@ -1,7 +1,7 @@
 //! Length limits for code files, for `lib.rs` and `mod.rs`, and for the README.
 
-use super::report::Report;
-use super::tree::{Source, Tree};
+use super::report::TidyReport;
+use super::tree::{SourceFile, SourceTree};
 
 /// The most lines of a code file, tests included.
 const FILE_LINES_MAX: usize = 800;
@@ -12,7 +12,7 @@ const FRONT_PAGE_LINES_MAX: usize = 60;
 const README_LINES_MAX: usize = 120;
 
 /// Checks every file against the limit of its kind.
-pub(crate) fn check(tree: &Tree, report: &mut Report) {
+pub(crate) fn check(tree: &SourceTree, report: &mut TidyReport) {
     for file in tree.files() {
         if file.has_ending(".rs") || file.has_ending(".py") {
             check_code(file, report);
@@ -28,7 +28,7 @@ pub(crate) fn check(tree: &Tree, report: &mut Report) {
     }
 }
 
-fn check_code(file: &Source, report: &mut Report) {
+fn check_code(file: &SourceFile, report: &mut TidyReport) {
     let lines = file.text.lines().count();
     over(file, lines, FILE_LINES_MAX, "lines", report);
     if (FILE_LINES_WARN + 1..=FILE_LINES_MAX).contains(&lines) {
@@ -36,7 +36,7 @@ fn check_code(file: &Source, report: &mut Report) {
     }
 }
 
-fn over(file: &Source, found: usize, most: usize, unit: &str, report: &mut Report) {
+fn over(file: &SourceFile, found: usize, most: usize, unit: &str, report: &mut TidyReport) {
     if found > most {
         report.error(
             &file.path,
@@ -47,7 +47,7 @@ fn over(file: &Source, found: usize, most: usize, unit: &str, report: &mut Repor
 
 /// Whether a file is a `lib.rs` or `mod.rs` under `src/`, and so has a lower line limit. Shared modules of integration tests do not
 /// count.
-fn is_front_page(file: &Source) -> bool {
+fn is_front_page(file: &SourceFile) -> bool {
     matches!(file.name(), "lib.rs" | "mod.rs") && file.path.contains("src/")
 }
 
@@ -63,8 +63,8 @@ mod tests {
     use super::*;
 
     fn errors(files: &[(&str, &str)]) -> Vec<String> {
-        let mut report = Report::default();
-        check(&Tree::of(files), &mut report);
+        let mut report = TidyReport::default();
+        check(&SourceTree::of(files), &mut report);
         report
             .errors()
             .iter()
@@ -74,10 +74,10 @@ mod tests {
 
     #[test]
     fn a_file_may_have_800_lines_and_shows_from_501() {
-        let mut report = Report::default();
+        let mut report = TidyReport::default();
         let longest = "x\n".repeat(801);
         let long = "x\n".repeat(501);
-        let tree = Tree::of(&[
+        let tree = SourceTree::of(&[
             ("a.rs", &longest),
             ("b.rs", &long),
             ("c.rs", &"x\n".repeat(500)),

@@ -1,18 +1,18 @@
 //! The rules of this repository, checked: layers, module docs, lengths, words.
 //!
-//! Each check reads a [`tree::Tree`] and adds to a [`report::Report`]; none touches the disk.
+//! Each check reads a [`tree::SourceTree`] and adds to a [`report::TidyReport`]; none touches the disk.
 
-mod edges;
-mod engines;
+mod crate_layers;
+mod data_removals;
+mod engine_branches;
+mod forbidden_words;
 mod length;
 mod module_doc;
-mod order;
-mod removals;
+mod module_order;
 mod report;
 mod run;
 mod tree;
-mod words;
 
-pub(crate) use report::Report;
+pub(crate) use report::TidyReport;
 pub(crate) use run::run;
-pub(crate) use tree::Tree;
+pub(crate) use tree::SourceTree;

@@ -1,10 +1,10 @@
 //! Each Rust file opens by saying what it is for.
 
-use super::report::Report;
-use super::tree::Tree;
+use super::report::TidyReport;
+use super::tree::SourceTree;
 
 /// Checks that the first line of every `.rs` file is a `//!`.
-pub(crate) fn check(tree: &Tree, report: &mut Report) {
+pub(crate) fn check(tree: &SourceTree, report: &mut TidyReport) {
     for file in tree.ending(".rs") {
         let first = file.text.lines().next().unwrap_or_default();
         if first
@@ -25,13 +25,13 @@ mod tests {
 
     #[test]
     fn a_file_without_a_module_doc_is_named() {
-        let tree = Tree::of(&[
+        let tree = SourceTree::of(&[
             ("a.rs", "//! Says it.\nfn a() {}\n"),
             ("b.rs", "use std::fmt;\n"),
             ("c.rs", "//!\nfn c() {}\n"),
             ("d.py", "import os\n"),
         ]);
-        let mut report = Report::default();
+        let mut report = TidyReport::default();
         check(&tree, &mut report);
         let places: Vec<&str> = report.errors().iter().map(|f| f.place.as_str()).collect();
         assert_eq!(places, ["b.rs:1", "c.rs:1"]);

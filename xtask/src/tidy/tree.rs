@@ -19,12 +19,12 @@ const WHOLE_NAMES: [&str; 2] = ["Makefile", "run"];
 
 /// One file: its path from the root with `/`, and its text.
 #[derive(Debug, Clone)]
-pub(crate) struct Source {
+pub(crate) struct SourceFile {
     pub(crate) path: String,
     pub(crate) text: String,
 }
 
-impl Source {
+impl SourceFile {
     pub(crate) fn has_ending(&self, ending: &str) -> bool {
         self.path.ends_with(ending)
     }
@@ -54,44 +54,44 @@ impl Source {
 
 /// All files, in the order of their paths.
 #[derive(Debug, Default)]
-pub(crate) struct Tree {
-    files: Vec<Source>,
+pub(crate) struct SourceTree {
+    files: Vec<SourceFile>,
 }
 
-impl Tree {
+impl SourceTree {
     /// Reads every source file under `root`.
-    pub(crate) fn read(root: &Path) -> Result<Tree> {
+    pub(crate) fn read(root: &Path) -> Result<SourceTree> {
         let mut files = Vec::new();
         collect(root, "", &mut files)?;
         files.sort_by(|one, other| one.path.cmp(&other.path));
-        Ok(Tree { files })
+        Ok(SourceTree { files })
     }
 
     #[cfg(test)]
-    pub(crate) fn of(files: &[(&str, &str)]) -> Tree {
+    pub(crate) fn of(files: &[(&str, &str)]) -> SourceTree {
         let files = files
             .iter()
-            .map(|(path, text)| Source {
+            .map(|(path, text)| SourceFile {
                 path: (*path).to_owned(),
                 text: (*text).to_owned(),
             })
             .collect();
-        Tree { files }
+        SourceTree { files }
     }
 
-    pub(crate) fn files(&self) -> &[Source] {
+    pub(crate) fn files(&self) -> &[SourceFile] {
         &self.files
     }
 
     /// The repository's source files whose path ends in `ending`.
-    pub(crate) fn ending<'a>(&'a self, ending: &'a str) -> impl Iterator<Item = &'a Source> {
+    pub(crate) fn ending<'a>(&'a self, ending: &'a str) -> impl Iterator<Item = &'a SourceFile> {
         self.files
             .iter()
             .filter(move |file| file.has_ending(ending))
     }
 }
 
-fn collect(folder: &Path, prefix: &str, files: &mut Vec<Source>) -> Result<()> {
+fn collect(folder: &Path, prefix: &str, files: &mut Vec<SourceFile>) -> Result<()> {
     let entries =
         fs::read_dir(folder).with_context(|| format!("cannot list {}", folder.display()))?;
     for entry in entries {
@@ -104,7 +104,7 @@ fn collect(folder: &Path, prefix: &str, files: &mut Vec<Source>) -> Result<()> {
         } else if kind.is_file() && is_source(&name) {
             let text = fs::read_to_string(entry.path())
                 .with_context(|| format!("cannot read {path} as text"))?;
-            files.push(Source { path, text });
+            files.push(SourceFile { path, text });
         }
     }
     Ok(())

@@ -25,17 +25,18 @@ use object_store::{
 };
 use tokio::sync::watch;
 
-use crate::bounds::{
+use crate::credentials::sign_with;
+use crate::error::{is_device_failure, is_not_found};
+use crate::folder::ArchiveFolder;
+use crate::identity_check::KnownFolderLookup;
+use crate::limits::{
     CLAIMS_MAX, CONNECT_TIMEOUT, DESCRIPTION_BYTES_MAX, REQUEST_TIMEOUT, RETRIES_MAX, RETRY_FOR,
     RETRY_PAUSE, RETRY_PAUSE_MAX,
 };
-use crate::credentials::sign_with;
-use crate::description::{DataId, Description};
-use crate::error::{is_device_failure, is_not_found};
-use crate::folder::Folder;
-use crate::landmark::Landmark;
+use crate::object_metadata::{DataFileId, ObjectMetadata};
 use crate::{
-    ArchiveConfig, ArchiveError, BucketServer, Keys, ObjectInfo, ObjectName, Owner, S3Config,
+    ArchiveConfig, ArchiveError, ArchiveKeyProvider, BucketServer, ObjectInfo, ObjectName,
+    ObjectOwner, S3Config,
 };
 
 /// Suffix of the key of an object's metadata file.
@@ -45,16 +46,16 @@ const DATA_SUFFIX: &str = ".data";
 /// A handle on the backup archive, a store of named immutable objects. Clones are cheap, and share connections.
 #[derive(Clone)]
 pub struct Archive {
-    inner: Arc<Inner>,
+    inner: Arc<ArchiveInner>,
     config: Arc<ArchiveConfig>,
     pub(crate) bucket_server: Option<Arc<BucketServer>>,
-    pub(crate) keys: Arc<dyn Keys>,
-    pub(crate) landmark: Option<Landmark>,
+    pub(crate) keys: Arc<dyn ArchiveKeyProvider>,
+    pub(crate) landmark: Option<KnownFolderLookup>,
 }
 
-struct Inner {
+struct ArchiveInner {
     store: Box<dyn ObjectStore>,
-    folder: Option<Folder>,
+    folder: Option<ArchiveFolder>,
     prefix: String,
     /// The archive's location, for errors and logs.
     place: String,
@@ -62,7 +63,7 @@ struct Inner {
     is_poisoned: AtomicBool,
     /// Why the last health check found that the bucket cannot read objects back, if it did.
     flaw: Mutex<Option<String>>,
-    owner: watch::Sender<Owner>,
+    owner: watch::Sender<ObjectOwner>,
 }
 
 impl fmt::Debug for Archive {
@@ -87,7 +88,7 @@ impl Archive {
     /// [`ArchiveError::BadConfig`]; [`ArchiveError::Refused`] without credentials or without permission to write to the folder;
     /// [`ArchiveError::Io`].
     pub fn open(config: &ArchiveConfig) -> Result<Archive, ArchiveError> {
-        Archive::open_with(config, Folder::open)
+        Archive::open_with(config, ArchiveFolder::open)
     }
 
     /// As [`Archive::open`], for a caller that only reads. A folder must exist, and need not be writable.
@@ -95,12 +96,12 @@ impl Archive {
     /// # Errors
     /// As [`Archive::open`].
     pub fn open_to_read(config: &ArchiveConfig) -> Result<Archive, ArchiveError> {
-        Archive::open_with(config, Folder::open_to_read)
+        Archive::open_with(config, ArchiveFolder::open_to_read)
     }
 
     fn open_with(
         config: &ArchiveConfig,
-        open_folder: fn(&Path) -> Result<Folder, ArchiveError>,
+        open_folder: fn(&Path) -> Result<ArchiveFolder, ArchiveError>,
     ) -> Result<Archive, ArchiveError> {
         config.validate()?;
         let inner = match config {
@@ -110,7 +111,7 @@ impl Archive {
                 let store = LocalFileSystem::new_with_prefix(folder.root())
                     .map_err(ArchiveError::store(format!("opening {place}")))?
                     .with_fsync(true);
-                Inner::new(Box::new(store), Some(folder), String::new(), place)
+                ArchiveInner::new(Box::new(store), Some(folder), String::new(), place)
             }
             ArchiveConfig::S3(s3) => {
                 let server = s3.endpoint.as_deref().unwrap_or("AWS");
@@ -122,7 +123,7 @@ impl Archive {
                 let store = open_bucket(s3)?
                     .build()
                     .map_err(ArchiveError::store(format!("opening {place}")))?;
-                Inner::new(Box::new(store), None, prefix, place)
+                ArchiveInner::new(Box::new(store), None, prefix, place)
             }
         };
         Ok(Archive {
@@ -155,12 +156,15 @@ impl Archive {
             .await
     }
 
-    pub(crate) async fn described(&self, name: &ObjectName) -> Result<Description, ArchiveError> {
+    pub(crate) async fn described(
+        &self,
+        name: &ObjectName,
+    ) -> Result<ObjectMetadata, ArchiveError> {
         let found = self.description(name).await?;
         found.ok_or_else(|| ArchiveError::NotFound { name: name.clone() })
     }
 
-    pub(crate) fn owner(&self) -> &watch::Sender<Owner> {
+    pub(crate) fn owner(&self) -> &watch::Sender<ObjectOwner> {
         &self.inner.owner
     }
 
@@ -175,10 +179,10 @@ impl Archive {
     /// The archive's folder, without links in its path; none for a bucket.
     #[must_use]
     pub fn local_path(&self) -> Option<&Path> {
-        self.folder().map(Folder::root)
+        self.folder().map(ArchiveFolder::root)
     }
 
-    pub(crate) fn folder(&self) -> Option<&Folder> {
+    pub(crate) fn folder(&self) -> Option<&ArchiveFolder> {
         self.inner.folder.as_ref()
     }
 
@@ -190,14 +194,14 @@ impl Archive {
         Key::from(format!("{}{name}{META_SUFFIX}", self.inner.prefix))
     }
 
-    pub(crate) fn data_key(&self, name: &ObjectName, data: &DataId) -> Key {
+    pub(crate) fn data_key(&self, name: &ObjectName, data: &DataFileId) -> Key {
         let prefix = &self.inner.prefix;
         let id = data.as_str();
         Key::from(format!("{prefix}{name}{DATA_SUFFIX}/{id}"))
     }
 
     /// Describes an operation for error messages.
-    pub(crate) fn doing(&self, what: &str, name: &ObjectName) -> String {
+    pub(crate) fn describe_operation(&self, what: &str, name: &ObjectName) -> String {
         format!("{what} the object `{name}` ({})", self.inner.place)
     }
 
@@ -205,8 +209,8 @@ impl Archive {
     pub(crate) async fn description(
         &self,
         name: &ObjectName,
-    ) -> Result<Option<Description>, ArchiveError> {
-        let doing = self.doing("reading the description of", name);
+    ) -> Result<Option<ObjectMetadata>, ArchiveError> {
+        let doing = self.describe_operation("reading the description of", name);
         let answer = match self.store().get(&self.description_key(name)).await {
             Err(error) if is_not_found(&error) => return Ok(None),
             answer => answer.map_err(ArchiveError::store(doing.clone()))?,
@@ -222,7 +226,7 @@ impl Archive {
             Err(error) if is_not_found(&error) => Ok(None),
             bytes => {
                 let bytes = bytes.map_err(ArchiveError::store(doing))?;
-                Description::decode(name, &bytes).map(Some)
+                ObjectMetadata::decode(name, &bytes).map(Some)
             }
         }
     }
@@ -232,7 +236,7 @@ impl Archive {
     pub(crate) async fn claim(
         &self,
         name: &ObjectName,
-        description: &Description,
+        description: &ObjectMetadata,
     ) -> Result<(), ArchiveError> {
         let data = self.data_key(name, &description.data);
         // A mount can vanish during an upload, and a bucket cannot.
@@ -272,7 +276,7 @@ impl Archive {
             }
         }
         Err(ArchiveError::Unreachable {
-            doing: self.doing("describing", name),
+            doing: self.describe_operation("describing", name),
             detail: format!(
                 "all {CLAIMS_MAX} attempts to claim the name conflicted with another writer"
             ),
@@ -316,7 +320,7 @@ impl Archive {
     pub(crate) fn check_writable(&self, what: &str, name: &ObjectName) -> Result<(), ArchiveError> {
         if self.inner.is_poisoned.load(Ordering::SeqCst) {
             let why = "an earlier write failed with a disk error; check the disk, then restart";
-            return Err(ArchiveError::io(self.doing(what, name))(
+            return Err(ArchiveError::io(self.describe_operation(what, name))(
                 std::io::Error::other(why),
             ));
         }
@@ -331,12 +335,12 @@ impl Archive {
         error: object_store::Error,
     ) -> ArchiveError {
         self.poison_if_device(&error);
-        ArchiveError::store(self.doing(what, name))(error)
+        ArchiveError::store(self.describe_operation(what, name))(error)
     }
 
     pub(crate) async fn sync_way(&self, key: &Key) -> Result<(), ArchiveError> {
         match self.folder() {
-            Some(folder) => self.checked(folder.sync_way(key.as_ref()).await),
+            Some(folder) => self.checked(folder.sync_ancestors(key.as_ref()).await),
             None => Ok(()),
         }
     }
@@ -353,14 +357,14 @@ impl Archive {
     }
 }
 
-impl Inner {
+impl ArchiveInner {
     fn new(
         store: Box<dyn ObjectStore>,
-        folder: Option<Folder>,
+        folder: Option<ArchiveFolder>,
         prefix: String,
         place: String,
-    ) -> Inner {
-        Inner {
+    ) -> ArchiveInner {
+        ArchiveInner {
             store,
             folder,
             prefix,

@@ -19,7 +19,7 @@ use object_store::{
 use tokio::io::{AsyncSeekExt, AsyncWriteExt};
 
 use crate::archive::{open_bucket, unsigned_bucket};
-use crate::bounds::{LISTED_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
+use crate::limits::{LISTED_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::{Archive, ArchiveConfig, ArchiveError, Credentials, ObjectName, S3Config};
 
 /// Whether S3 would take the text for a bucket's name. Such a name is safe in a path and in a URL.

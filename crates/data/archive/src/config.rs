@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
 
-use crate::bounds::PREFIX_BYTES_MAX;
+use crate::limits::PREFIX_BYTES_MAX;
 use crate::{ArchiveError, ObjectName};
 
 /// Where objects are kept: `archive.folder = "/srv/quorate"`, or a table `[archive.s3]`.
@@ -13,7 +13,7 @@ use crate::{ArchiveError, ObjectName};
 /// Every node of a region must reach the same archive, and may write there: on several hosts a folder is one on a
 /// shared file system.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case", try_from = "Places")]
+#[serde(rename_all = "snake_case", try_from = "RawArchiveConfig")]
 pub enum ArchiveConfig {
     /// A local folder, by absolute path. It is created if it is missing.
     Folder(PathBuf),
@@ -24,15 +24,15 @@ pub enum ArchiveConfig {
 /// The raw `[archive]` configuration table. It accepts both a folder and a bucket, so that an error can name both.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Places {
+struct RawArchiveConfig {
     folder: Option<PathBuf>,
     s3: Option<S3Config>,
 }
 
-impl TryFrom<Places> for ArchiveConfig {
+impl TryFrom<RawArchiveConfig> for ArchiveConfig {
     type Error = &'static str;
 
-    fn try_from(places: Places) -> Result<Self, Self::Error> {
+    fn try_from(places: RawArchiveConfig) -> Result<Self, Self::Error> {
         match (places.folder, places.s3) {
             (Some(folder), None) => Ok(ArchiveConfig::Folder(folder)),
             (None, Some(s3)) => Ok(ArchiveConfig::S3(s3)),

@@ -3,10 +3,10 @@
 use object_store::ObjectStoreExt;
 use object_store::path::Path as Key;
 
-use crate::bounds::COPY_BYTES_MAX;
-use crate::description::Description;
 use crate::error::is_not_found;
-use crate::store::Input;
+use crate::limits::COPY_BYTES_MAX;
+use crate::object_metadata::ObjectMetadata;
+use crate::upload::UploadInput;
 use crate::{Archive, ArchiveError, ObjectInfo, ObjectName};
 
 impl Archive {
@@ -33,12 +33,12 @@ impl Archive {
             return self
                 .store_from(
                     to,
-                    Input::Object(Box::new(self.read(from, &source).await?)),
-                    self.doing("reading", from),
+                    UploadInput::Object(Box::new(self.read(from, &source).await?)),
+                    self.describe_operation("reading", from),
                 )
                 .await;
         }
-        let copy = Description {
+        let copy = ObjectMetadata {
             key: source.key.clone(),
             replaces: None,
             data: self.new_data_id()?,
@@ -53,7 +53,7 @@ impl Archive {
     async fn copy_in_place(
         &self,
         from: &ObjectName,
-        source: &Description,
+        source: &ObjectMetadata,
         to: &ObjectName,
         key: &Key,
     ) -> Result<(), ArchiveError> {

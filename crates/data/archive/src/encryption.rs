@@ -9,17 +9,17 @@ use object_store::ObjectStoreExt;
 
 use quorate_cipher::{Cipher, Key, TRAILER_BYTES};
 
-use crate::description::{DataId, Description};
 use crate::error::is_not_found;
 use crate::folder::blocking;
-use crate::store::{Input, Source};
+use crate::object_metadata::{DataFileId, ObjectMetadata};
+use crate::upload::{UploadInput, UploadPartReader};
 use crate::{Archive, ArchiveError, ObjectName};
 
 const CHUNK_BYTES: usize = 64 << 10;
 const CHUNK: u64 = CHUNK_BYTES as u64;
 
 /// Provides an archive's encryption keys.
-pub trait Keys: Send + Sync {
+pub trait ArchiveKeyProvider: Send + Sync {
     /// The key for a new object; none if it is stored unencrypted.
     ///
     /// # Errors
@@ -34,7 +34,7 @@ pub trait Keys: Send + Sync {
 }
 
 /// A fixed list of keys, the first of which encrypts every new object.
-impl Keys for Vec<Key> {
+impl ArchiveKeyProvider for Vec<Key> {
     fn for_object(&self, _: &ObjectName) -> Result<Option<Key>, String> {
         Ok(self.first().cloned())
     }
@@ -76,7 +76,7 @@ fn open_part(cipher: &Cipher, at: u64, stored: &[u8]) -> Option<Bytes> {
 impl Archive {
     /// A handle that encrypts and decrypts objects with these keys.
     #[must_use]
-    pub fn with_keys(mut self, keys: impl Keys + 'static) -> Archive {
+    pub fn with_keys(mut self, keys: impl ArchiveKeyProvider + 'static) -> Archive {
         self.keys = Arc::new(keys);
         self
     }
@@ -121,17 +121,21 @@ impl Archive {
     async fn replace(
         &self,
         name: &ObjectName,
-        old: &Description,
+        old: &ObjectMetadata,
         key: &Key,
     ) -> Result<bool, ArchiveError> {
-        let new = Description {
-            data: DataId::random(old.data.mark())?,
+        let new = ObjectMetadata {
+            data: DataFileId::random(old.data.mark())?,
             replaces: Some(old.data.clone()),
             key: Some(key.id()),
             info: old.info,
         };
-        let input = Input::Object(Box::new(self.read(name, old).await?));
-        let mut source = Source::new(input, self.doing("encrypting", name), Some(key.clone()));
+        let input = UploadInput::Object(Box::new(self.read(name, old).await?));
+        let mut source = UploadPartReader::new(
+            input,
+            self.describe_operation("encrypting", name),
+            Some(key.clone()),
+        );
         let data = self.data_key(name, &new.data);
         let meta = self.description_key(name);
         self.upload(name, &data, &mut source).await?;
@@ -156,7 +160,7 @@ impl Archive {
         self.keys
             .for_object(name)
             .map_err(|detail| ArchiveError::Refused {
-                doing: self.doing("encrypting", name),
+                doing: self.describe_operation("encrypting", name),
                 detail,
             })
     }
@@ -165,13 +169,13 @@ impl Archive {
     pub(crate) async fn read_range(
         &self,
         name: &ObjectName,
-        description: &Description,
+        description: &ObjectMetadata,
         range: Range<u64>,
     ) -> Result<Bytes, ArchiveError> {
         let Some(id) = &description.key else {
             return self.read_stored(name, description, range).await;
         };
-        let doing = self.doing("opening", name);
+        let doing = self.describe_operation("opening", name);
         let keys = self.keys.all().map_err(|detail| ArchiveError::Refused {
             doing: doing.clone(),
             detail,
@@ -211,7 +215,7 @@ impl Archive {
     async fn read_stored(
         &self,
         name: &ObjectName,
-        description: &Description,
+        description: &ObjectMetadata,
         range: Range<u64>,
     ) -> Result<Bytes, ArchiveError> {
         match self
@@ -220,7 +224,9 @@ impl Archive {
             .await
         {
             Err(error) if is_not_found(&error) => Err(self.missing_data(name, description).await),
-            read => read.map_err(ArchiveError::store(self.doing("reading", name))),
+            read => read.map_err(ArchiveError::store(
+                self.describe_operation("reading", name),
+            )),
         }
     }
 }

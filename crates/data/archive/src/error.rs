@@ -113,11 +113,11 @@ impl ArchiveError {
     pub(crate) fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> ArchiveError {
         let doing = doing.into();
         move |source| match decide_kind(&source) {
-            Kind::NoSpace => ArchiveError::NoSpace {
+            StoreErrorKind::NoSpace => ArchiveError::NoSpace {
                 doing,
                 detail: source.to_string(),
             },
-            Kind::Refused => ArchiveError::Refused {
+            StoreErrorKind::Refused => ArchiveError::Refused {
                 doing,
                 detail: source.to_string(),
             },
@@ -136,10 +136,10 @@ impl ArchiveError {
         move |error| {
             let detail = error.to_string();
             match decide_kind(&error) {
-                Kind::NoSpace => ArchiveError::NoSpace { doing, detail },
-                Kind::Refused => ArchiveError::Refused { doing, detail },
-                Kind::Unreachable => ArchiveError::Unreachable { doing, detail },
-                Kind::Other => ArchiveError::Io {
+                StoreErrorKind::NoSpace => ArchiveError::NoSpace { doing, detail },
+                StoreErrorKind::Refused => ArchiveError::Refused { doing, detail },
+                StoreErrorKind::Unreachable => ArchiveError::Unreachable { doing, detail },
+                StoreErrorKind::Other => ArchiveError::Io {
                     doing,
                     source: io::Error::other(error),
                 },
@@ -163,7 +163,7 @@ pub(crate) fn is_device_failure(error: &(dyn Error + 'static)) -> bool {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum Kind {
+enum StoreErrorKind {
     NoSpace,
     Refused,
     Unreachable,
@@ -172,7 +172,7 @@ enum Kind {
 
 /// Classifies an error by its source chain, outermost first. S3 responses are matched by text, because `object_store` keeps the
 /// status type private.
-fn decide_kind(error: &(dyn Error + 'static)) -> Kind {
+fn decide_kind(error: &(dyn Error + 'static)) -> StoreErrorKind {
     for link in chain(error) {
         if let Some(
             object_store::Error::PermissionDenied { .. }
@@ -180,25 +180,27 @@ fn decide_kind(error: &(dyn Error + 'static)) -> Kind {
             | object_store::Error::NotFound { .. },
         ) = link.downcast_ref()
         {
-            return Kind::Refused;
+            return StoreErrorKind::Refused;
         }
         if let Some(error) = link.downcast_ref::<io::Error>() {
             match error.kind() {
-                io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => return Kind::NoSpace,
+                io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
+                    return StoreErrorKind::NoSpace;
+                }
                 io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
-                    return Kind::Refused;
+                    return StoreErrorKind::Refused;
                 }
                 _ => {}
             }
         }
         if link.is::<HttpError>() {
-            return Kind::Unreachable;
+            return StoreErrorKind::Unreachable;
         }
     }
     decide_kind_of_answer(&error.to_string())
 }
 
-fn decide_kind_of_answer(text: &str) -> Kind {
+fn decide_kind_of_answer(text: &str) -> StoreErrorKind {
     const FULL: [&str; 4] = [
         "status code: 507",
         "StorageFull",
@@ -213,11 +215,11 @@ fn decide_kind_of_answer(text: &str) -> Kind {
     ];
     let says = |words: &[&str]| words.iter().any(|word| text.contains(word));
     if says(&FULL) {
-        Kind::NoSpace
+        StoreErrorKind::NoSpace
     } else if says(&FAILING) {
-        Kind::Unreachable
+        StoreErrorKind::Unreachable
     } else {
-        Kind::Other
+        StoreErrorKind::Other
     }
 }
 
@@ -271,14 +273,17 @@ mod tests {
         for (text, kind) in [
             (
                 "Server returned non-2xx status code: 507 Insufficient",
-                Kind::NoSpace,
+                StoreErrorKind::NoSpace,
             ),
-            ("<Code>XMinioStorageFull</Code>", Kind::NoSpace),
+            ("<Code>XMinioStorageFull</Code>", StoreErrorKind::NoSpace),
             (
                 "Server returned non-2xx status code: 503 x",
-                Kind::Unreachable,
+                StoreErrorKind::Unreachable,
             ),
-            ("Server returned non-2xx status code: 400 x", Kind::Other),
+            (
+                "Server returned non-2xx status code: 400 x",
+                StoreErrorKind::Other,
+            ),
         ] {
             assert_eq!(decide_kind_of_answer(text), kind, "{text}");
         }

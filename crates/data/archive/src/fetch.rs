@@ -13,11 +13,11 @@ use tokio::io::AsyncWriteExt;
 
 use quorate_cipher::ScratchFile;
 
-use crate::bounds::{PART_BYTES, PARTS_IN_FLIGHT_MAX};
-use crate::description::Description;
 use crate::error::is_not_found;
 use crate::folder::{blocking, sync_folder};
-use crate::summing::Summing;
+use crate::limits::{PART_BYTES, PARTS_IN_FLIGHT_MAX};
+use crate::object_metadata::ObjectMetadata;
+use crate::stream_checksum::StreamChecksum;
 use crate::{Archive, ArchiveError, ObjectInfo, ObjectName};
 
 impl Archive {
@@ -139,15 +139,15 @@ impl Archive {
     pub(crate) async fn read(
         &self,
         name: &ObjectName,
-        description: &Description,
-    ) -> Result<CheckedParts, ArchiveError> {
+        description: &ObjectMetadata,
+    ) -> Result<VerifiedPartStream, ArchiveError> {
         let key = self.data_key(name, &description.data);
         self.check_data(name, &key, description).await?;
-        Ok(CheckedParts {
+        Ok(VerifiedPartStream {
             name: name.clone(),
             description: description.clone(),
             parts: self.parts(name.clone(), description.clone()),
-            summing: Summing::default(),
+            summing: StreamChecksum::default(),
         })
     }
 
@@ -156,13 +156,15 @@ impl Archive {
         &self,
         name: &ObjectName,
         key: &Key,
-        description: &Description,
+        description: &ObjectMetadata,
     ) -> Result<(), ArchiveError> {
         let found = match self.store().head(key).await {
             Err(error) if is_not_found(&error) => {
                 return Err(self.missing_data(name, description).await);
             }
-            found => found.map_err(ArchiveError::store(self.doing("reading", name)))?,
+            found => found.map_err(ArchiveError::store(
+                self.describe_operation("reading", name),
+            ))?,
         };
         if found.size != description.stored_bytes() {
             return Err(ArchiveError::Corrupt {
@@ -178,7 +180,7 @@ impl Archive {
     pub(crate) async fn missing_data(
         &self,
         name: &ObjectName,
-        description: &Description,
+        description: &ObjectMetadata,
     ) -> ArchiveError {
         match self.description(name).await {
             Err(error) => error,
@@ -189,7 +191,7 @@ impl Archive {
             },
             Ok(Some(there)) if there.replaces.as_ref() == Some(&description.data) => {
                 ArchiveError::Unreachable {
-                    doing: self.doing("reading", name),
+                    doing: self.describe_operation("reading", name),
                     detail: String::from("it has just been encrypted; try again"),
                 }
             }
@@ -197,7 +199,7 @@ impl Archive {
         }
     }
 
-    fn parts(&self, name: ObjectName, description: Description) -> Parts {
+    fn parts(&self, name: ObjectName, description: ObjectMetadata) -> PartStream {
         let archive = self.clone();
         let size_bytes = description.info.size_bytes;
         stream::iter((0..size_bytes).step_by(PART_BYTES))
@@ -213,17 +215,17 @@ impl Archive {
     }
 }
 
-type Parts = BoxStream<'static, Result<Bytes, ArchiveError>>;
+type PartStream = BoxStream<'static, Result<Bytes, ArchiveError>>;
 
 /// Streams an object's parts in order. Reports the end only if the data matches the object's metadata.
-pub(crate) struct CheckedParts {
+pub(crate) struct VerifiedPartStream {
     name: ObjectName,
-    description: Description,
-    parts: Parts,
-    summing: Summing,
+    description: ObjectMetadata,
+    parts: PartStream,
+    summing: StreamChecksum,
 }
 
-impl CheckedParts {
+impl VerifiedPartStream {
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, ArchiveError> {
         let part = self.parts.try_next().await?;
         match &part {

@@ -12,13 +12,13 @@ use crate::ArchiveError;
 
 /// The root of an archive in a local folder.
 #[derive(Debug, Clone)]
-pub(crate) struct Folder {
+pub(crate) struct ArchiveFolder {
     root: PathBuf,
 }
 
-impl Folder {
+impl ArchiveFolder {
     /// Opens the folder; makes it, for its owner alone, when it is missing.
-    pub(crate) fn open(root: &Path) -> Result<Folder, ArchiveError> {
+    pub(crate) fn open(root: &Path) -> Result<ArchiveFolder, ArchiveError> {
         let doing = || format!("opening the archive's folder {}", root.display());
         create_durably(root).map_err(ArchiveError::io(doing()))?;
         nix::unistd::access(
@@ -26,13 +26,13 @@ impl Folder {
             nix::unistd::AccessFlags::R_OK | nix::unistd::AccessFlags::W_OK,
         )
         .map_err(|errno| ArchiveError::io(doing())(errno.into()))?;
-        Folder::open_to_read(root)
+        ArchiveFolder::open_to_read(root)
     }
 
-    pub(crate) fn open_to_read(root: &Path) -> Result<Folder, ArchiveError> {
+    pub(crate) fn open_to_read(root: &Path) -> Result<ArchiveFolder, ArchiveError> {
         let doing = format!("opening the archive's folder {}", root.display());
         let root = root.canonicalize().map_err(ArchiveError::io(doing))?;
-        Ok(Folder { root })
+        Ok(ArchiveFolder { root })
     }
 
     pub(crate) fn root(&self) -> &Path {
@@ -40,7 +40,7 @@ impl Folder {
     }
 
     /// Fsyncs each folder on the path from the root to the file with this key.
-    pub(crate) async fn sync_way(&self, key: &str) -> Result<(), ArchiveError> {
+    pub(crate) async fn sync_ancestors(&self, key: &str) -> Result<(), ArchiveError> {
         let root = self.root.clone();
         let file = self.root.join(key);
         let doing = format!("syncing the folders above {}", file.display());

@@ -5,34 +5,34 @@
 //! what an object is (a snapshot, a backup), who may read it, or when it may be deleted.
 
 mod archive;
-mod bounds;
 mod bucket;
-mod check;
+mod bucket_check;
 mod config;
 mod copy;
 mod credentials;
-mod description;
 mod encryption;
 mod error;
 mod fetch;
 mod folder;
-mod info;
-mod landmark;
+mod identity_check;
+mod limits;
 mod list;
 mod mirror;
 mod name;
+mod object_info;
+mod object_metadata;
 mod owner;
 mod remove;
-mod store;
-mod summing;
+mod stream_checksum;
+mod upload;
 
 pub use archive::Archive;
-pub use bounds::{NAME_BYTES_MAX, OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
 pub use bucket::{Bucket, BucketServer, is_bucket_name};
 pub use config::{ArchiveConfig, S3Config};
 pub use credentials::Credentials;
-pub use encryption::Keys;
+pub use encryption::ArchiveKeyProvider;
 pub use error::ArchiveError;
-pub use info::{ObjectInfo, Sha256Sum};
+pub use limits::{NAME_BYTES_MAX, OBJECT_BYTES_MAX, PART_BYTES, PARTS_IN_FLIGHT_MAX};
 pub use name::ObjectName;
-pub use owner::Owner;
+pub use object_info::{ObjectInfo, Sha256Sum};
+pub use owner::ObjectOwner;

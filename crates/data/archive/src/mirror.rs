@@ -5,10 +5,10 @@ use object_store::path::Path as Key;
 use object_store::{ObjectStoreExt, PutPayload};
 
 use crate::archive::Archive;
-use crate::bounds::{PART_BYTES, PARTS_IN_FLIGHT_MAX};
-use crate::description::Description;
 use crate::error::ArchiveError;
+use crate::limits::{PART_BYTES, PARTS_IN_FLIGHT_MAX};
 use crate::name::ObjectName;
+use crate::object_metadata::ObjectMetadata;
 
 const OBJECTS_AT_ONCE: usize = 8;
 
@@ -57,7 +57,7 @@ impl Archive {
     async fn mirror_bytes(
         &self,
         name: &ObjectName,
-        description: &Description,
+        description: &ObjectMetadata,
         target: &Archive,
     ) -> Result<(), ArchiveError> {
         let from = self.data_key(name, &description.data);
@@ -69,7 +69,9 @@ impl Archive {
                 .store()
                 .get_range(&from, at..size.min(at + PART_BYTES as u64))
                 .await;
-            part.map_err(ArchiveError::store(self.doing("reading", name)))
+            part.map_err(ArchiveError::store(
+                self.describe_operation("reading", name),
+            ))
         };
         let unwritten = |error| target.failed_write("storing", name, error);
         if size <= PART_BYTES as u64 {

@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::archive::Archive;
-use crate::description::DataId;
 use crate::error::ArchiveError;
 use crate::name::ObjectName;
+use crate::object_metadata::DataFileId;
 
 /// How long an operation waits, just after startup, for the process to learn which objects it owns.
 const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);
 
 /// A process's identity as a writer of the archive, and the set of archive objects that it may delete.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Owner {
+pub struct ObjectOwner {
     /// The id with which this process tags the archive objects that it stores, so that their owner is known.
     pub mark: Option<u32>,
     /// The owner tags of the archive objects that this process may delete, or why they are unknown. `None` stands for objects of
@@ -22,9 +22,9 @@ pub struct Owner {
     pub owns: Result<BTreeSet<Option<u32>>, String>,
 }
 
-impl Default for Owner {
-    fn default() -> Owner {
-        Owner {
+impl Default for ObjectOwner {
+    fn default() -> ObjectOwner {
+        ObjectOwner {
             mark: None,
             owns: Ok(BTreeSet::from([None])),
         }
@@ -33,7 +33,7 @@ impl Default for Owner {
 
 impl Archive {
     /// Sets this process's identity as a writer and owner of archive objects, for this handle and all its clones.
-    pub fn set_owner(&self, owner: Owner) {
+    pub fn set_owner(&self, owner: ObjectOwner) {
         self.owner().send_replace(owner);
     }
 
@@ -61,11 +61,11 @@ impl Archive {
     ///
     /// # Errors
     /// As [`Archive::head`].
-    pub async fn mark_of(&self, name: &ObjectName) -> Result<Option<u32>, ArchiveError> {
+    pub async fn owner_tag_of(&self, name: &ObjectName) -> Result<Option<u32>, ArchiveError> {
         Ok(self.described(name).await?.data.mark())
     }
 
-    pub(crate) fn new_data_id(&self) -> Result<DataId, ArchiveError> {
-        DataId::random(self.owner().borrow().mark)
+    pub(crate) fn new_data_id(&self) -> Result<DataFileId, ArchiveError> {
+        DataFileId::random(self.owner().borrow().mark)
     }
 }

@@ -10,18 +10,18 @@ use quorate_archive::{Archive, ArchiveConfig, ArchiveError, ObjectName, PART_BYT
 
 use fake_s3::FakeS3;
 
-struct Stage {
+struct BucketFixture {
     server: FakeS3,
     archive: Archive,
     folder: tempfile::TempDir,
 }
 
-impl Stage {
-    async fn set() -> Stage {
+impl BucketFixture {
+    async fn set() -> BucketFixture {
         let server = FakeS3::start().await;
         let folder = tempfile::tempdir().unwrap();
         let archive = open(&server.address.to_string(), "backups", folder.path());
-        Stage {
+        BucketFixture {
             server,
             archive,
             folder,
@@ -73,7 +73,7 @@ fn three_parts() -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_object_of_several_parts_comes_back_the_same() {
-    let stage = Stage::set().await;
+    let stage = BucketFixture::set().await;
     let bytes = three_parts();
     let source = stage.file("source", &bytes);
     let stored = stage
@@ -105,7 +105,7 @@ async fn an_object_of_several_parts_comes_back_the_same() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn copies_lists_and_removals_reach_the_bucket() {
-    let stage = Stage::set().await;
+    let stage = BucketFixture::set().await;
     let source = stage.file("source", b"bytes");
     let stored = stage
         .archive
@@ -149,7 +149,7 @@ async fn copies_lists_and_removals_reach_the_bucket() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_taken_name_is_refused_and_leaves_nothing() {
-    let stage = Stage::set().await;
+    let stage = BucketFixture::set().await;
     let source = stage.file("source", b"first");
     stage.archive.store_file(&name("a"), &source).await.unwrap();
     let other = stage.file("other", b"second");
@@ -167,7 +167,7 @@ async fn a_taken_name_is_refused_and_leaves_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_of_two_writers_of_a_name_wins() {
-    let stage = Stage::set().await;
+    let stage = BucketFixture::set().await;
     let one = stage.file("one", b"1");
     let two = stage.file("two", b"2");
     let a = name("a");
@@ -190,7 +190,7 @@ async fn one_of_two_writers_of_a_name_wins() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_claim_whose_answer_was_lost_is_recognised_as_ones_own() {
-    let stage = Stage::set().await;
+    let stage = BucketFixture::set().await;
     let source = stage.file("source", b"bytes");
     stage
         .server
@@ -202,7 +202,7 @@ async fn a_claim_whose_answer_was_lost_is_recognised_as_ones_own() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn passing_failures_are_tried_again() {
-    let stage = Stage::set().await;
+    let stage = BucketFixture::set().await;
     let bytes = three_parts();
     let source = stage.file("source", &bytes);
     for _ in 0..2 {
@@ -225,7 +225,7 @@ async fn passing_failures_are_tried_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_part_gives_the_upload_up() {
-    let stage = Stage::set().await;
+    let stage = BucketFixture::set().await;
     let source = stage.file("source", &three_parts());
     stage
         .server
@@ -243,7 +243,7 @@ async fn a_refused_part_gives_the_upload_up() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_changed_object_is_found_when_it_is_fetched() {
-    let stage = Stage::set().await;
+    let stage = BucketFixture::set().await;
     let source = stage.file("source", b"bytes");
     stage.archive.store_file(&name("a"), &source).await.unwrap();
     let data = stage.keys()[0].clone();
@@ -266,7 +266,7 @@ async fn a_changed_object_is_found_when_it_is_fetched() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failures_of_the_server_are_distinguished_and_show_no_secret() {
-    let stage = Stage::set().await;
+    let stage = BucketFixture::set().await;
     let source = stage.file("source", b"bytes");
     let store = async || {
         stage
@@ -313,7 +313,7 @@ async fn failures_of_the_server_are_distinguished_and_show_no_secret() {
 
 #[tokio::test]
 async fn a_users_bucket_has_plain_objects() {
-    let stage = Stage::set().await;
+    let stage = BucketFixture::set().await;
     let bucket = stage.archive.bucket("backups").unwrap();
     for key in ["in/orders-1.csv", "in/other.csv"] {
         bucket.put(key, key.into()).await.unwrap();

@@ -8,16 +8,16 @@ use std::path::{Path, PathBuf};
 
 use quorate_archive::{Archive, ArchiveConfig, ArchiveError, ObjectName, PART_BYTES};
 
-struct Stage {
+struct FolderFixture {
     archive: Archive,
     folder: tempfile::TempDir,
 }
 
-impl Stage {
-    fn set() -> Stage {
+impl FolderFixture {
+    fn set() -> FolderFixture {
         let folder = tempfile::tempdir().unwrap();
         let archive = open(folder.path());
-        Stage { archive, folder }
+        FolderFixture { archive, folder }
     }
 
     fn root(&self) -> PathBuf {
@@ -59,7 +59,7 @@ fn three_parts() -> Vec<u8> {
 
 #[tokio::test]
 async fn objects_of_all_sizes_come_back_the_same() {
-    let stage = Stage::set();
+    let stage = FolderFixture::set();
     let whole = three_parts();
     for length in [
         0,
@@ -96,7 +96,7 @@ async fn objects_of_all_sizes_come_back_the_same() {
 
 #[tokio::test]
 async fn the_sum_is_sha_256() {
-    let stage = Stage::set();
+    let stage = FolderFixture::set();
     let source = stage.file("source", b"abc");
     let stored = stage.archive.store_file(&name("a"), &source).await.unwrap();
     // The expected digest is the SHA-256 test vector for "abc" in FIPS 180-2, appendix B.1.
@@ -106,14 +106,14 @@ async fn the_sum_is_sha_256() {
 
 #[tokio::test]
 async fn the_folder_is_for_its_owner_alone() {
-    let stage = Stage::set();
+    let stage = FolderFixture::set();
     let mode = fs::metadata(stage.root()).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o700);
 }
 
 #[tokio::test]
 async fn a_taken_name_is_refused_and_the_object_stays() {
-    let stage = Stage::set();
+    let stage = FolderFixture::set();
     let first = stage.file("first", b"first");
     let stored = stage
         .archive
@@ -145,7 +145,7 @@ async fn a_taken_name_is_refused_and_the_object_stays() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_of_many_writers_of_a_name_wins() {
-    let stage = Stage::set();
+    let stage = FolderFixture::set();
     for round in 0..20 {
         let object = name(&format!("x/{round}/a"));
         let writers: Vec<_> = (0..4)
@@ -173,7 +173,7 @@ async fn one_of_many_writers_of_a_name_wins() {
 
 #[tokio::test]
 async fn torn_changed_and_missing_bytes_are_found() {
-    let stage = Stage::set();
+    let stage = FolderFixture::set();
     let bytes = three_parts();
     let source = stage.file("source", &bytes);
     stage.archive.store_file(&name("a"), &source).await.unwrap();
@@ -205,7 +205,7 @@ async fn torn_changed_and_missing_bytes_are_found() {
 
 #[tokio::test]
 async fn an_object_that_is_not_the_expected_one_is_not_fetched() {
-    let stage = Stage::set();
+    let stage = FolderFixture::set();
     let source = stage.file("source", b"one");
     let one = stage
         .archive
@@ -236,7 +236,7 @@ async fn an_object_that_is_not_the_expected_one_is_not_fetched() {
 
 #[tokio::test]
 async fn a_damaged_description_is_found() {
-    let stage = Stage::set();
+    let stage = FolderFixture::set();
     let source = stage.file("source", b"bytes");
     stage.archive.store_file(&name("a"), &source).await.unwrap();
     let meta = stage.root().join("a.meta");
@@ -252,7 +252,7 @@ async fn a_damaged_description_is_found() {
 
 #[tokio::test]
 async fn what_a_crash_left_is_no_object_and_does_not_take_the_name() {
-    let stage = Stage::set();
+    let stage = FolderFixture::set();
     // Plant the leftovers of three crashes: during the upload, before the metadata write, and during it.
     let data = stage.root().join("x/a.data");
     fs::create_dir_all(&data).unwrap();
@@ -281,7 +281,7 @@ async fn what_a_crash_left_is_no_object_and_does_not_take_the_name() {
 
 #[tokio::test]
 async fn a_removed_object_is_gone_and_may_be_removed_again() {
-    let stage = Stage::set();
+    let stage = FolderFixture::set();
     let source = stage.file("source", b"one");
     let object = name("x/a");
     stage.archive.remove(&object).await.unwrap();
@@ -299,7 +299,7 @@ async fn a_removed_object_is_gone_and_may_be_removed_again() {
 
 #[tokio::test]
 async fn a_copy_outlives_its_source() {
-    let stage = Stage::set();
+    let stage = FolderFixture::set();
     let source = stage.file("source", &three_parts());
     let stored = stage.archive.store_file(&name("a"), &source).await.unwrap();
     let copied = stage.archive.copy(&name("a"), &name("b/c")).await.unwrap();
@@ -335,7 +335,7 @@ async fn a_copy_outlives_its_source() {
 
 #[tokio::test]
 async fn a_missing_source_and_a_closed_place_are_named() {
-    let stage = Stage::set();
+    let stage = FolderFixture::set();
     let missing = stage.path("missing");
     let error = stage
         .archive

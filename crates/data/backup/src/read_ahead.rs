@@ -64,8 +64,8 @@ mod tests {
 
     #[test]
     fn a_stream_comes_whole_and_a_failure_is_no_end() {
-        struct Broken;
-        impl Read for Broken {
+        struct FailingReader;
+        impl Read for FailingReader {
             fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
                 Err(io::ErrorKind::BrokenPipe.into())
             }
@@ -75,7 +75,7 @@ mod tests {
         let mut whole = ReadAhead::new(Cursor::new(bytes.clone())).unwrap();
         whole.read_to_end(&mut read).unwrap();
         assert!(read == bytes && whole.read(&mut [0]).unwrap() == 0);
-        let mut broken = ReadAhead::new(Cursor::new(bytes).chain(Broken)).unwrap();
+        let mut broken = ReadAhead::new(Cursor::new(bytes).chain(FailingReader)).unwrap();
         assert_eq!(
             broken.read_to_end(&mut read).unwrap_err().kind(),
             io::ErrorKind::BrokenPipe

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use quorate_base::{UnixMillis, daily_window_began};
 
-use crate::chain::{LogChain, LogRun, open_chain};
+use crate::log_chain::{LogChain, LogFileSeries, open_chain};
 
 /// Backoff after a failed base backup.
 pub const BASE_PAUSE_MS: u64 = 600_000;
@@ -17,7 +17,7 @@ const DAY_MS: u64 = 24 * 3_600_000;
 
 /// A base backup in the archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Base<P> {
+pub struct BaseBackup<P> {
     /// The base backup's identifier.
     pub id: String,
     /// The position in the database's log after which replay starts, when this base backup is restored.
@@ -30,7 +30,7 @@ pub struct Base<P> {
 #[must_use]
 pub fn is_base_due<P: Copy + Default + Ord>(
     chains: &[LogChain<P>],
-    bases: &[Base<P>],
+    bases: &[BaseBackup<P>],
     newest: Option<(UnixMillis, bool)>,
     window: &str,
     now: UnixMillis,
@@ -55,7 +55,7 @@ pub fn is_base_due<P: Copy + Default + Ord>(
 
 /// A time range in which PITR can reach every point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Restorable {
+pub struct RestorableRange {
     /// The earliest restorable time.
     pub earliest: UnixMillis,
     /// The latest restorable time.
@@ -66,15 +66,15 @@ pub struct Restorable {
 #[must_use]
 pub fn restorable<P: Copy + Default + Ord>(
     chains: &[LogChain<P>],
-    bases: &[Base<P>],
+    bases: &[BaseBackup<P>],
     retention_days: u32,
     now: UnixMillis,
-) -> Vec<Restorable> {
+) -> Vec<RestorableRange> {
     let horizon = horizon(retention_days, retention_start(chains, bases, now));
     let stretch = |chain: &LogChain<P>| {
         let first = of_chain(chain, bases).map(|base| base.at).min()?;
         let earliest = first.max(horizon);
-        (earliest <= chain.until).then_some(Restorable {
+        (earliest <= chain.until).then_some(RestorableRange {
             earliest,
             latest: chain.until,
         })
@@ -86,7 +86,7 @@ pub fn restorable<P: Copy + Default + Ord>(
 #[must_use]
 pub fn retention_start<P: Copy + Default + Ord>(
     chains: &[LogChain<P>],
-    bases: &[Base<P>],
+    bases: &[BaseBackup<P>],
     now: UnixMillis,
 ) -> UnixMillis {
     let has_base = |chain: &&LogChain<P>| of_chain(chain, bases).any(|base| base.at <= chain.until);
@@ -106,8 +106,8 @@ fn horizon(retention_days: u32, now: UnixMillis) -> UnixMillis {
 /// The base backups onto which a contiguous range of archived log (chain) can be replayed.
 fn of_chain<'a, P: Copy + Default + Ord>(
     chain: &'a LogChain<P>,
-    bases: &'a [Base<P>],
-) -> impl Iterator<Item = &'a Base<P>> {
+    bases: &'a [BaseBackup<P>],
+) -> impl Iterator<Item = &'a BaseBackup<P>> {
     let from = chain.after();
     let to = chain.end();
     bases
@@ -121,14 +121,14 @@ pub struct RestorePlan<P> {
     /// The base backup's identifier.
     pub base: String,
     /// The log to replay. It may start before the base backup.
-    pub runs: Vec<LogRun<P>>,
+    pub runs: Vec<LogFileSeries<P>>,
     /// The number of protection groups that the restored Aurora volume needs. See [`LogChain::groups`].
     pub groups: u32,
 }
 
 /// Why a point in time cannot be restored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Unrestorable {
+pub enum UnrestorableReason {
     /// No base backup with archived log exists yet.
     Nothing,
     /// The restore's target time is before this earliest restorable time.
@@ -145,20 +145,20 @@ pub enum Unrestorable {
 /// When that point in time cannot be restored.
 pub fn decide_restore<P: Copy + Default + Ord>(
     chains: &[LogChain<P>],
-    bases: &[Base<P>],
+    bases: &[BaseBackup<P>],
     retention_days: u32,
     to: UnixMillis,
     now: UnixMillis,
-) -> Result<RestorePlan<P>, Unrestorable> {
+) -> Result<RestorePlan<P>, UnrestorableReason> {
     let stretches = restorable(chains, bases, retention_days, now);
     let (Some(first), Some(last)) = (stretches.first(), stretches.last()) else {
-        return Err(Unrestorable::Nothing);
+        return Err(UnrestorableReason::Nothing);
     };
     if to < first.earliest {
-        return Err(Unrestorable::TooEarly(first.earliest));
+        return Err(UnrestorableReason::TooEarly(first.earliest));
     }
     if to > last.latest {
-        return Err(Unrestorable::TooLate(last.latest));
+        return Err(UnrestorableReason::TooLate(last.latest));
     }
     let plan = |chain: &LogChain<P>| {
         let before = of_chain(chain, bases).filter(|base| base.at <= to && to <= chain.until);
@@ -173,7 +173,7 @@ pub fn decide_restore<P: Copy + Default + Ord>(
     chains.iter().rev().find_map(plan).ok_or_else(|| {
         let before = stretches.iter().rfind(|stretch| stretch.latest < to);
         let after = stretches.iter().find(|stretch| stretch.earliest > to);
-        Unrestorable::Gap(
+        UnrestorableReason::Gap(
             before.unwrap_or(first).latest,
             after.unwrap_or(last).earliest,
         )
@@ -182,7 +182,7 @@ pub fn decide_restore<P: Copy + Default + Ord>(
 
 /// Backups that are past retention.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Expired<P> {
+pub struct ExpiredBackups<P> {
     /// The identifiers of the base backups that are past their retention period.
     pub bases: Vec<String>,
     /// The archive folders of expired log files.
@@ -191,9 +191,9 @@ pub struct Expired<P> {
     pub chains: Vec<LogChain<P>>,
 }
 
-impl<P> Default for Expired<P> {
-    fn default() -> Expired<P> {
-        Expired {
+impl<P> Default for ExpiredBackups<P> {
+    fn default() -> ExpiredBackups<P> {
+        ExpiredBackups {
             bases: Vec::new(),
             folders: BTreeSet::new(),
             chains: Vec::new(),
@@ -207,12 +207,12 @@ impl<P> Default for Expired<P> {
 #[must_use]
 pub fn decide_expiry<P: Copy + Default + Ord>(
     chains: &[LogChain<P>],
-    bases: &[Base<P>],
+    bases: &[BaseBackup<P>],
     retention_days: u32,
     start: UnixMillis,
-) -> Option<Expired<P>> {
+) -> Option<ExpiredBackups<P>> {
     let horizon = horizon(retention_days, start);
-    let mut expired = Expired::default();
+    let mut expired = ExpiredBackups::default();
     let mut kept: BTreeSet<&str> = bases
         .iter()
         .filter(|base| base.at > horizon)

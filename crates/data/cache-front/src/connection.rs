@@ -10,10 +10,12 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::front::{Protocol, Shared};
+use crate::listener::{CacheProtocol, ProxyState};
 use crate::memcached;
-use crate::requests::Requests;
-use crate::serverless::{Peer, Replies, Screen, Topology};
+use crate::request_parser::RedisRequestParser;
+use crate::serverless::{
+    ClusterTopology, PeerKind, ServerlessReplyParser, ServerlessRequestFilter,
+};
 
 /// The first byte of a TLS handshake. No command begins with it.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -22,7 +24,7 @@ const HANDSHAKE_MAX: Duration = Duration::from_secs(30);
 const KEEPALIVE: Duration = Duration::from_secs(300);
 const READ_BYTES: usize = 16 << 10;
 
-pub(crate) async fn carry(mut client: TcpStream, shared: &Shared) -> io::Result<()> {
+pub(crate) async fn carry(mut client: TcpStream, shared: &ProxyState) -> io::Result<()> {
     client.set_nodelay(true)?;
     SockRef::from(&client).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE))?;
     // Connect to the engine before reading from the client, so that the engine's limits also apply to silent clients.
@@ -56,7 +58,7 @@ struct ConnectionState {
     /// When the connection's login expires.
     ends_at: Option<Instant>,
     /// The kind of peer, such as a client or a replica. Used only for a serverless cache.
-    peer: Peer,
+    peer: PeerKind,
 }
 
 async fn serve(
@@ -64,9 +66,9 @@ async fn serve(
     has_tls: bool,
     called: Option<&str>,
     mut engine: UnixStream,
-    shared: &Shared,
+    shared: &ProxyState,
 ) -> io::Result<()> {
-    if shared.protocol == Protocol::Memcached {
+    if shared.protocol == CacheProtocol::Memcached {
         let nodes = || shared.policy.borrow().nodes.clone();
         let uncounted = AtomicU64::new(0);
         let meter = shared
@@ -75,7 +77,7 @@ async fn serve(
             .serverless
             .is_some()
             .then_some(&*shared.meter);
-        return memcached::carry_metered(client, engine, nodes, (&uncounted, &uncounted), meter)
+        return memcached::relay_metered(client, engine, nodes, (&uncounted, &uncounted), meter)
             .await;
     }
     let (from_client, to_client) = tokio::io::split(client);
@@ -92,13 +94,13 @@ async fn forward(
     mut client: impl AsyncRead + Unpin,
     mut engine: impl AsyncWrite + Unpin,
     has_tls: bool,
-    shared: &Shared,
+    shared: &ProxyState,
     standing: &watch::Sender<ConnectionState>,
 ) -> io::Result<()> {
-    let mut requests = Requests::default();
+    let mut requests = RedisRequestParser::default();
     let mut out = Vec::new();
     let mut read = Vec::with_capacity(READ_BYTES);
-    let mut screen = Screen::default();
+    let mut screen = ServerlessRequestFilter::default();
     let mut screened = Vec::new();
     while client.read_buf(&mut read).await? > 0 {
         let mut next = *standing.borrow();
@@ -134,27 +136,27 @@ async fn reply(
     mut engine: impl AsyncRead + Unpin,
     mut client: impl AsyncWrite + Unpin,
     called: Option<&str>,
-    shared: &Shared,
+    shared: &ProxyState,
     standing: &watch::Sender<ConnectionState>,
 ) -> io::Result<()> {
     let mut read = Vec::with_capacity(READ_BYTES);
-    let mut replies = Replies::default();
+    let mut replies = ServerlessReplyParser::default();
     let mut rewritten = Vec::new();
     while engine.read_buf(&mut read).await? > 0 {
         let ConnectionState {
             gated_since, peer, ..
         } = *standing.borrow();
         if let (Some(gate), Some(era)) = (&shared.gate, gated_since)
-            && !gate.pass(era).await
+            && !gate.wait_until_durable(era).await
         {
             return Err(io::Error::other("the engine's role has changed"));
         }
         let serverless = shared.policy.borrow().serverless.clone();
         let mut bytes = &read;
-        if let Some(cache) = serverless.as_deref().filter(|_| peer != Peer::Replica) {
+        if let Some(cache) = serverless.as_deref().filter(|_| peer != PeerKind::Replica) {
             rewritten.clear();
-            let unpaid = replies.take(&read, &mut rewritten, &Topology { cache, called });
-            if peer == Peer::Client {
+            let unpaid = replies.take(&read, &mut rewritten, &ClusterTopology { cache, called });
+            if peer == PeerKind::Client {
                 shared.meter.charge(unpaid);
             }
             bytes = &rewritten;

@@ -10,17 +10,19 @@
 //! Must not know the catalog, or who should lead. The design is in `docs/design/elasticache.md`.
 
 mod connection;
-mod front;
-mod gate;
+mod durability_gate;
+mod ecpu_meter;
+mod listener;
 pub mod memcached;
-mod meter;
-mod policy;
-mod probe;
-mod requests;
+mod replication_probe;
+mod request_parser;
 mod serverless;
+mod settings;
 
-pub use front::{Front, Protocol};
-pub use gate::{Confirm, Duty};
-pub use meter::{Meter, Usage};
-pub use policy::{Login, Logins, Policy, Serverless, Tls};
+pub use durability_gate::{DurabilityCallback, DurabilityRole};
+pub use ecpu_meter::{EcpuMeter, EcpuUsage};
+pub use listener::{CacheProtocol, FrontProxy};
 pub use serverless::SETTLE_COMMAND;
+pub use settings::{
+    ClientLoginCheck, EngineCredentials, FrontSettings, ServerlessFrontSettings, TlsIdentity,
+};

@@ -8,20 +8,20 @@ use crate::{ion, json};
 
 /// A file encoding of DynamoDB items that keeps each attribute's type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Encoding {
+pub enum ItemEncoding {
     /// DynamoDB JSON.
     Json,
     /// The text form of Amazon Ion.
     Ion,
 }
 
-impl Encoding {
+impl ItemEncoding {
     /// The encoding's name in AWS's API.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
-            Encoding::Json => "DYNAMODB_JSON",
-            Encoding::Ion => "ION",
+            ItemEncoding::Json => "DYNAMODB_JSON",
+            ItemEncoding::Ion => "ION",
         }
     }
 
@@ -29,25 +29,25 @@ impl Encoding {
     #[must_use]
     pub fn extension(self) -> &'static str {
         match self {
-            Encoding::Json => "json",
-            Encoding::Ion => "ion",
+            ItemEncoding::Json => "json",
+            ItemEncoding::Ion => "ion",
         }
     }
 
     /// Appends one line of an export file, with these fields. Their names must need no escaping.
     pub fn write_line(self, members: &[(&str, Item)], out: &mut Vec<u8>) {
         match self {
-            Encoding::Json => json::write_line(members, out),
-            Encoding::Ion => ion::write_line(members, out),
+            ItemEncoding::Json => json::write_line(members, out),
+            ItemEncoding::Ion => ion::write_line(members, out),
         }
     }
 }
 
 /// The format of a file's content.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Format {
+pub enum FileFormat {
     /// Items with typed attributes, as exports write them.
-    Typed(Encoding),
+    Typed(ItemEncoding),
     /// CSV text, with one item in each row.
     Csv {
         /// The column delimiter.

@@ -8,8 +8,8 @@ use flate2::read::MultiGzDecoder;
 
 use quorate_dynamo_lang::{ITEM_BYTES_MAX, Item, ScalarType, item_bytes};
 
-use crate::format::{Compression, Encoding, Format};
-use crate::{columns, ion, json};
+use crate::format::{Compression, FileFormat, ItemEncoding};
+use crate::{csv_items, ion, json};
 
 /// Maximum text size of one item. An item of 400 KB takes less, even with every character escaped.
 const TEXT_BYTES_MAX: usize = 8 << 20;
@@ -20,12 +20,12 @@ const PART_BYTES: u64 = 64 << 10;
 const AHEAD_BYTES: usize = 1 << 10;
 
 /// The line on which an item begins, and the item or its parse error.
-pub(crate) type Found = (u64, Result<Item, String>);
+pub(crate) type ParsedItem = (u64, Result<Item, String>);
 
 /// A parser that yields the items of one file format.
-pub(crate) trait Items {
+pub(crate) trait ItemParser {
     /// Parses the next item; none at the file's end. After an I/O error nothing more can be read.
-    fn next(&mut self) -> io::Result<Option<Found>>;
+    fn next(&mut self) -> io::Result<Option<ParsedItem>>;
 }
 
 /// Iterates over a file's items or their parse errors, each with its first line number. An unreadable file ends with one last
@@ -36,7 +36,7 @@ pub(crate) trait Items {
 pub fn read_items(
     file: impl Read + 'static,
     compression: Compression,
-    format: &Format,
+    format: &FileFormat,
     typed: &[(String, ScalarType)],
 ) -> io::Result<impl Iterator<Item = (u64, Result<Item, String>)>> {
     let from: Box<dyn Read> = match compression {
@@ -45,17 +45,24 @@ pub fn read_items(
         Compression::Zstd => Box::new(zstd::Decoder::new(file)?),
     };
     let taken = Rc::new(Cell::new(0));
-    let mut text = BufReader::new(Bounded {
+    let mut text = BufReader::new(SizeLimitedReader {
         from,
         taken: taken.clone(),
     });
     let mut failure = begin(&mut text).err();
-    let mut items: Option<Box<dyn Items>> = Some(match format {
-        Format::Typed(Encoding::Json) => Box::new(json::Objects::new(Text::new(text))),
-        Format::Typed(Encoding::Ion) => Box::new(ion::Values::new(Text::new(text))),
-        Format::Csv { delimiter, header } => {
-            Box::new(columns::Rows::new(text, *delimiter, header.clone(), typed))
+    let mut items: Option<Box<dyn ItemParser>> = Some(match format {
+        FileFormat::Typed(ItemEncoding::Json) => {
+            Box::new(json::JsonItemParser::new(LookaheadReader::new(text)))
         }
+        FileFormat::Typed(ItemEncoding::Ion) => {
+            Box::new(ion::IonItemParser::new(LookaheadReader::new(text)))
+        }
+        FileFormat::Csv { delimiter, header } => Box::new(csv_items::CsvItemParser::new(
+            text,
+            *delimiter,
+            header.clone(),
+            typed,
+        )),
     });
     let mut last_line = 0;
     Ok(std::iter::from_fn(move || {
@@ -110,12 +117,12 @@ fn begin(text: &mut impl BufRead) -> io::Result<()> {
 }
 
 /// A reader limited to the maximum text size of one item.
-pub(crate) struct Bounded {
+pub(crate) struct SizeLimitedReader {
     from: Box<dyn Read>,
     taken: Rc<Cell<usize>>,
 }
 
-impl Read for Bounded {
+impl Read for SizeLimitedReader {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         if self.taken.get() > TEXT_BYTES_MAX {
             return Err(io::Error::other("an item has more than 8 MB of text"));
@@ -127,16 +134,16 @@ impl Read for Bounded {
 }
 
 /// A line-buffered reader with lookahead from any position in the current line.
-pub(crate) struct Text {
-    from: BufReader<Bounded>,
+pub(crate) struct LookaheadReader {
+    from: BufReader<SizeLimitedReader>,
     bytes: Vec<u8>,
     at: usize,
     pub(crate) line: u64,
 }
 
-impl Text {
-    fn new(from: BufReader<Bounded>) -> Text {
-        Text {
+impl LookaheadReader {
+    fn new(from: BufReader<SizeLimitedReader>) -> LookaheadReader {
+        LookaheadReader {
             from,
             bytes: Vec::new(),
             at: 0,

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use quorate_dynamo_lang::Item;
 use quorate_dynamo_lang::json::{JsonError, WireItem, write_item};
 
-use crate::input::{Found, Items, Text};
+use crate::input::{ItemParser, LookaheadReader, ParsedItem};
 
 pub(crate) fn write_line(members: &[(&str, Item)], out: &mut Vec<u8>) {
     out.push(b'{');
@@ -20,20 +20,20 @@ pub(crate) fn write_line(members: &[(&str, Item)], out: &mut Vec<u8>) {
 
 #[derive(Deserialize)]
 #[serde(expecting = "an object with the field Item")]
-struct Line {
+struct JsonItemLine {
     #[serde(rename = "Item")]
     item: WireItem,
 }
 
-pub(crate) struct Objects(Text);
+pub(crate) struct JsonItemParser(LookaheadReader);
 
-impl Objects {
-    pub(crate) fn new(text: Text) -> Objects {
-        Objects(text)
+impl JsonItemParser {
+    pub(crate) fn new(text: LookaheadReader) -> JsonItemParser {
+        JsonItemParser(text)
     }
 
     /// Reads the text of the next JSON object. If the object is incomplete, reads up to where the next item seems to begin.
-    fn cut(&mut self) -> io::Result<Vec<u8>> {
+    fn next_object_text(&mut self) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         let mut depth = 0_usize;
         let mut in_string = false;
@@ -79,13 +79,13 @@ impl Objects {
     }
 }
 
-impl Items for Objects {
-    fn next(&mut self) -> io::Result<Option<Found>> {
+impl ItemParser for JsonItemParser {
+    fn next(&mut self) -> io::Result<Option<ParsedItem>> {
         if self.0.pass_space()?.is_none() {
             return Ok(None);
         }
         let line = self.0.line;
-        let read = serde_json::from_slice::<Line>(&self.cut()?);
+        let read = serde_json::from_slice::<JsonItemLine>(&self.next_object_text()?);
         Ok(Some((
             line,
             read.map(|line| line.item.0)

@@ -2,15 +2,15 @@
 //!
 //! A file is read item by item, in bounded memory, whatever it holds. Must not know of tables, buckets or requests.
 
-mod columns;
+mod csv_items;
+mod csv_records;
 mod format;
 mod input;
 mod ion;
 mod json;
-mod records;
 
 #[cfg(test)]
 mod tests;
 
-pub use format::{Compression, Encoding, Format};
+pub use format::{Compression, FileFormat, ItemEncoding};
 pub use input::read_items;

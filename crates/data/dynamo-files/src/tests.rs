@@ -9,14 +9,14 @@ use quorate_dynamo_lang::{AttributeValue, Item, ScalarType};
 
 use crate::*;
 
-const CSV: Format = Format::Csv {
+const CSV: FileFormat = FileFormat::Csv {
     delimiter: b',',
     header: None,
 };
-const ION: Format = Format::Typed(Encoding::Ion);
-const JSON: Format = Format::Typed(Encoding::Json);
+const ION: FileFormat = FileFormat::Typed(ItemEncoding::Ion);
+const JSON: FileFormat = FileFormat::Typed(ItemEncoding::Json);
 
-fn read(format: &Format, text: impl Into<Vec<u8>>) -> Vec<(u64, Option<Item>)> {
+fn read(format: &FileFormat, text: impl Into<Vec<u8>>) -> Vec<(u64, Option<Item>)> {
     let typed = [(String::from("id"), ScalarType::N)];
     let items = read_items(Cursor::new(text.into()), Compression::None, format, &typed).unwrap();
     items.map(|(line, item)| (line, item.ok())).collect()
@@ -45,7 +45,7 @@ fn a_spreadsheets_file_is_read() {
 }
 
 /// Parses an import file, and lists its records as `line:id`, or as `line:-` for one that is not an item with a numeric id.
-fn keys(format: &Format, text: impl Into<Vec<u8>>) -> String {
+fn keys(format: &FileFormat, text: impl Into<Vec<u8>>) -> String {
     let displayed = read(format, text).into_iter().map(|(line, item)| {
         match item.as_ref().map(|item| &item["id"]) {
             Some(AttributeValue::N(id)) => format!("{line}:{id}"),
@@ -185,9 +185,9 @@ proptest! {
     #[test]
     fn what_is_exported_is_imported_and_a_part_of_it_is_not(value in values(), cut: prop::sample::Index) {
         let item = Item::from([(String::from("a"), value)]);
-        for encoding in [Encoding::Json, Encoding::Ion] {
+        for encoding in [ItemEncoding::Json, ItemEncoding::Ion] {
             let mut line = Vec::new();
-            let format = Format::Typed(encoding);
+            let format = FileFormat::Typed(encoding);
             encoding.write_line(&[("Item", item.clone())], &mut line);
             prop_assert_eq!(read(&format, &line[..]), [(1, Some(item.clone()))]);
             prop_assert!(read(&format, &line[..cut.index(line.len() - 1)]).iter().all(|(_, item)| item.is_none()));

@@ -2,17 +2,17 @@
 
 use serde::{Deserialize, Serialize};
 
-use quorate_dynamo_store::{Ballot, ItemKey, KeyPage, Span, Version};
+use quorate_dynamo_store::{Ballot, ItemKey, ItemVersion, KeyPage, KeySpan};
 
 /// A replication request from a global table's partition to another region.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub enum Ask {
+pub enum ReplicationRequest {
     /// Asks the region to apply these item versions, where they win conflict resolution. Each item appears at most once.
-    Take(Vec<Version>),
+    Take(Vec<ItemVersion>),
     /// A Paxos accept request: the ballot of the item version being modified, and the proposed new version.
-    Accept(Ballot, Version),
+    Accept(Ballot, ItemVersion),
     /// Asks the other region for its recent Paxos ballots in this key range. The caller may not have seen them.
-    Recent(Span),
+    Recent(KeySpan),
 }
 
 /// A reply from another region.
@@ -23,7 +23,7 @@ pub enum Reply {
     /// The Paxos proposal is accepted.
     Accepted,
     /// The Paxos proposal is rejected. Holds the promised ballot and the accepted item version.
-    Outvoted(Ballot, Version),
+    Outvoted(Ballot, ItemVersion),
     /// A page of recently written keys, each with its accepted Paxos ballot.
     Recent(KeyPage<(ItemKey, Ballot)>),
 }

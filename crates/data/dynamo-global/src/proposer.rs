@@ -10,30 +10,30 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout};
 
-use quorate_dynamo_store::{Ballot, ItemKey, ShareEffect, Stance, Version};
+use quorate_dynamo_store::{Ballot, GlobalTableEffect, ItemKey, ItemVersion, LocalWriteMode};
 
-use crate::leader::{Leader, ReplicationError};
-use crate::messages::{Ask, Reply};
-use crate::order::{await_turn, make_item};
+use crate::messages::{ReplicationRequest, Reply};
+use crate::partition_leader::{LeaderReplica, ReplicationError};
+use crate::write_order::{await_turn, make_item};
 
 /// Minimum backoff after a lost Paxos round.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 
-pub(crate) struct Proposer<'a, L> {
+pub(crate) struct PaxosProposer<'a, L> {
     leader: &'a L,
     key: &'a ItemKey,
     /// The highest promised Paxos ballot and the latest item version that other regions have reported.
     promised: Ballot,
-    latest: Option<Version>,
+    latest: Option<ItemVersion>,
     round_trip: Duration,
     lost: u32,
     /// Whether a peer region was seen to make a concurrent Paxos proposal.
     met_another: bool,
 }
 
-impl<'a, L: Leader> Proposer<'a, L> {
+impl<'a, L: LeaderReplica> PaxosProposer<'a, L> {
     pub(crate) fn new(leader: &'a L, key: &'a ItemKey) -> Self {
-        Proposer {
+        PaxosProposer {
             leader,
             key,
             promised: Ballot::default(),
@@ -51,10 +51,10 @@ impl<'a, L: Leader> Proposer<'a, L> {
 
     /// Paxos prepare in this region. Returns a new ballot and the version to base the proposal on; none if another ballot
     /// intervened.
-    pub(crate) async fn promise(&self) -> Result<Option<(Ballot, Version)>, ReplicationError> {
+    pub(crate) async fn promise(&self) -> Result<Option<(Ballot, ItemVersion)>, ReplicationError> {
         let partition = self.leader.partition();
         let plan = partition.sharing().plan;
-        if !plan.is_strong || plan.stance != Stance::Open {
+        if !plan.is_strong || plan.stance != LocalWriteMode::Open {
             return Err(ReplicationError::unavailable(
                 "the global table is being dismantled",
             ));
@@ -71,7 +71,7 @@ impl<'a, L: Leader> Proposer<'a, L> {
         };
         if !self
             .leader
-            .commit(ShareEffect::Promise(self.key.clone(), ballot), None)
+            .commit(GlobalTableEffect::Promise(self.key.clone(), ballot), None)
             .await?
         {
             return Ok(None);
@@ -91,13 +91,13 @@ impl<'a, L: Leader> Proposer<'a, L> {
     pub(crate) async fn offer(
         &mut self,
         ballot: Ballot,
-        mut version: Version,
+        mut version: ItemVersion,
     ) -> Result<bool, ReplicationError> {
         await_turn(self.leader, &version).await?;
         let leader = self.leader;
         let began = Instant::now();
         let base = std::mem::replace(&mut version.lineage.ballot, ballot);
-        let ask = Ask::Accept(base, version.clone());
+        let ask = ReplicationRequest::Accept(base, version.clone());
         let mut replies = ask_all(leader, &ask);
         let first = first_reply(&mut replies).await?;
         self.round_trip = began.elapsed().max(PAUSE_MIN);
@@ -131,8 +131,8 @@ impl<'a, L: Leader> Proposer<'a, L> {
 }
 
 pub(crate) fn ask_all(
-    leader: &impl Leader,
-    ask: &Ask,
+    leader: &impl LeaderReplica,
+    ask: &ReplicationRequest,
 ) -> FuturesUnordered<impl Future<Output = Result<Reply, ReplicationError>>> {
     leader
         .partition()

@@ -5,15 +5,17 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
-use quorate_dynamo_store::{ItemKey, MemberId, PartitionId, ShareEffect, Version};
+use quorate_dynamo_store::{
+    GlobalTableEffect, ItemKey, ItemVersion, PartitionId, RegionalReplicaId,
+};
 
-use crate::leader::{Leader, ReplicationError};
-use crate::messages::{Ask, Reply};
-use crate::order::{PATIENCE, admit, comes_in_turn};
-use crate::standing::{ProgressRequest, ReplicationProgress};
+use crate::messages::{ReplicationRequest, Reply};
+use crate::partition_leader::{LeaderReplica, ReplicationError};
+use crate::replication_progress::{ProgressRequest, ReplicationProgress};
+use crate::write_order::{PATIENCE, admit, comes_in_turn};
 
 /// The interface through which any node of a region reaches the partitions of that region's global table replica.
-pub trait Table: Sync {
+pub trait PartitionRouter: Sync {
     /// The partition that is believed to own a hash position.
     fn partition_at(&self, position: u64) -> Option<PartitionId>;
 
@@ -21,8 +23,8 @@ pub trait Table: Sync {
     fn answer_at(
         &self,
         position: u64,
-        from: MemberId,
-        ask: Ask,
+        from: RegionalReplicaId,
+        ask: ReplicationRequest,
     ) -> impl Future<Output = Result<Reply, ReplicationError>> + Send;
 
     /// Queries the cross-region replication progress of the partition that owns a hash position, from its leader.
@@ -38,27 +40,33 @@ pub trait Table: Sync {
 /// # Errors
 /// When one of the partitions does not answer.
 pub async fn deliver(
-    table: &impl Table,
-    from: MemberId,
-    ask: Ask,
+    table: &impl PartitionRouter,
+    from: RegionalReplicaId,
+    ask: ReplicationRequest,
 ) -> Result<Reply, ReplicationError> {
     let versions = match ask {
-        Ask::Take(versions) => versions,
-        Ask::Accept(_, ref version) => {
+        ReplicationRequest::Take(versions) => versions,
+        ReplicationRequest::Accept(_, ref version) => {
             return table.answer_at(version.key.position(), from, ask).await;
         }
-        Ask::Recent(ref span) => return table.answer_at(span.position(), from, ask).await,
+        ReplicationRequest::Recent(ref span) => {
+            return table.answer_at(span.position(), from, ask).await;
+        }
     };
-    let mut shares: BTreeMap<_, Vec<Version>> = BTreeMap::new();
+    let mut shares: BTreeMap<_, Vec<ItemVersion>> = BTreeMap::new();
     for version in versions {
         shares
             .entry(table.partition_at(version.key.position()))
             .or_default()
             .push(version);
     }
-    let taken = shares
-        .into_values()
-        .map(|share| table.answer_at(share[0].key.position(), from, Ask::Take(share)));
+    let taken = shares.into_values().map(|share| {
+        table.answer_at(
+            share[0].key.position(),
+            from,
+            ReplicationRequest::Take(share),
+        )
+    });
     let mut left = Vec::new();
     for reply in join_all(taken).await {
         match reply? {
@@ -74,9 +82,9 @@ pub async fn deliver(
 /// # Errors
 /// When the caller is no peer, or the partition has no quorum.
 pub async fn answer(
-    leader: &impl Leader,
-    from: MemberId,
-    ask: Ask,
+    leader: &impl LeaderReplica,
+    from: RegionalReplicaId,
+    ask: ReplicationRequest,
 ) -> Result<Reply, ReplicationError> {
     let partition = leader.partition();
     leader.confirm().await?;
@@ -86,12 +94,14 @@ pub async fn answer(
         ));
     }
     match ask {
-        Ask::Take(versions) => take_in_order(leader, from, versions).await.map(Reply::Left),
-        Ask::Accept(base, version) => {
+        ReplicationRequest::Take(versions) => {
+            take_in_order(leader, from, versions).await.map(Reply::Left)
+        }
+        ReplicationRequest::Accept(base, version) => {
             admit(leader, base, &version).await?;
             let key = version.key.clone();
             if leader
-                .commit(ShareEffect::Accept { base, version }, None)
+                .commit(GlobalTableEffect::Accept { base, version }, None)
                 .await?
             {
                 return Ok(Reply::Accepted);
@@ -99,15 +109,15 @@ pub async fn answer(
             let register = partition.register(&key)?;
             Ok(Reply::Outvoted(register.promised, register.accepted))
         }
-        Ask::Recent(span) => Ok(Reply::Recent(partition.recent(&span)?)),
+        ReplicationRequest::Recent(span) => Ok(Reply::Recent(partition.recent(&span)?)),
     }
 }
 
 /// Applies each version once its predecessor is applied. Returns the keys that were not applied.
 async fn take_in_order(
-    leader: &impl Leader,
-    from: MemberId,
-    mut versions: Vec<Version>,
+    leader: &impl LeaderReplica,
+    from: RegionalReplicaId,
+    mut versions: Vec<ItemVersion>,
 ) -> Result<Vec<ItemKey>, ReplicationError> {
     let deadline = Instant::now() + PATIENCE;
     let mut left = Vec::new();
@@ -140,9 +150,9 @@ async fn take_in_order(
 }
 
 async fn take(
-    leader: &impl Leader,
-    from: MemberId,
-    versions: &[Version],
+    leader: &impl LeaderReplica,
+    from: RegionalReplicaId,
+    versions: &[ItemVersion],
 ) -> Result<Vec<ItemKey>, ReplicationError> {
     let keys: Vec<ItemKey> = versions.iter().map(|version| version.key.clone()).collect();
     let hold = leader.hold(&keys).await?;

@@ -11,11 +11,13 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use quorate_base::Backoff;
-use quorate_dynamo_store::{MemberId, Partition, Sequence, ShareEffect, Version};
+use quorate_dynamo_store::{
+    ChangeSequence, GlobalTableEffect, ItemVersion, Partition, RegionalReplicaId,
+};
 
-use crate::leader::{Leader, ReplicationError, carry_out, until};
-use crate::messages::{Ask, Reply};
-use crate::order::batches;
+use crate::messages::{ReplicationRequest, Reply};
+use crate::partition_leader::{LeaderReplica, ReplicationError, carry_out, until};
+use crate::write_order::batches;
 
 /// The interval at which replication progress to a peer region is checkpointed in the Raft log. A new leader resends from the
 /// checkpoint.
@@ -27,18 +29,18 @@ const SEND_BACKOFF: Backoff = Backoff::from_millis(2, 200);
 
 /// The leader's in-memory replication progress for each peer, which is ahead of the checkpoint in its log.
 #[derive(Default)]
-pub struct Progress(Mutex<BTreeMap<MemberId, Sent>>);
+pub struct SendProgress(Mutex<BTreeMap<RegionalReplicaId, PeerSendStatus>>);
 
 #[derive(Clone, Default)]
-struct Sent {
-    upto: Sequence,
+struct PeerSendStatus {
+    upto: ChangeSequence,
     latency_ms: u64,
     trouble: Option<String>,
 }
 
 /// One peer's replication backlog.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Backlog {
+pub struct ReplicationBacklog {
     /// The number of writes not yet replicated.
     pub pending: u64,
     /// The age of the oldest pending write.
@@ -51,11 +53,11 @@ pub struct Backlog {
     pub trouble: Option<String>,
 }
 
-impl Backlog {
+impl ReplicationBacklog {
     /// Combines the backlogs of two partitions.
     #[must_use]
-    pub fn and(self, other: &Backlog) -> Backlog {
-        Backlog {
+    pub fn and(self, other: &ReplicationBacklog) -> ReplicationBacklog {
+        ReplicationBacklog {
             pending: self.pending + other.pending,
             oldest_ms: self.oldest_ms.max(other.oldest_ms),
             latency_ms: self.latency_ms.max(other.latency_ms),
@@ -65,8 +67,8 @@ impl Backlog {
     }
 }
 
-impl Progress {
-    fn of<T>(&self, peer: MemberId, with: impl FnOnce(&mut Sent) -> T) -> T {
+impl SendProgress {
+    fn of<T>(&self, peer: RegionalReplicaId, with: impl FnOnce(&mut PeerSendStatus) -> T) -> T {
         with(
             self.0
                 .lock()
@@ -78,7 +80,11 @@ impl Progress {
 
     /// Each peer's replication backlog for a partition.
     #[must_use]
-    pub fn backlogs(&self, partition: &Partition, now_ms: u64) -> BTreeMap<MemberId, Backlog> {
+    pub fn backlogs(
+        &self,
+        partition: &Partition,
+        now_ms: u64,
+    ) -> BTreeMap<RegionalReplicaId, ReplicationBacklog> {
         let sharing = partition.sharing();
         let backlogs = sharing.peers.iter().map(|(member, peer)| {
             let sent = self.of(*member, |sent| sent.clone());
@@ -87,7 +93,7 @@ impl Progress {
                 Ok(mut page) => (page.pop(), sent.trouble),
                 Err(error) => (None, Some(error.to_string())),
             };
-            let backlog = Backlog {
+            let backlog = ReplicationBacklog {
                 pending: sharing.next.0.saturating_sub(from.0),
                 oldest_ms: oldest.map_or(0, |queued| now_ms.saturating_sub(queued.at_ms)),
                 latency_ms: sent.latency_ms,
@@ -101,13 +107,13 @@ impl Progress {
 }
 
 /// Replicates one partition to one peer region.
-pub(crate) struct Sender<'a, L> {
+pub(crate) struct ReplicationSender<'a, L> {
     pub(crate) leader: &'a L,
-    pub(crate) to: MemberId,
-    pub(crate) progress: &'a Progress,
+    pub(crate) to: RegionalReplicaId,
+    pub(crate) progress: &'a SendProgress,
 }
 
-impl<L: Leader> Sender<'_, L> {
+impl<L: LeaderReplica> ReplicationSender<'_, L> {
     /// Replicates until the region is no longer a peer.
     pub(crate) async fn run(self) -> Result<(), ReplicationError> {
         self.progress.of(self.to, |sent| sent.trouble = None);
@@ -123,7 +129,7 @@ impl<L: Leader> Sender<'_, L> {
             if from == peer.sent {
                 more.await?;
             } else if Instant::now() >= note_at || timeout_at(note_at, more).await.is_err() {
-                carry_out(leader, ShareEffect::Sent(self.to, from)).await?;
+                carry_out(leader, GlobalTableEffect::Sent(self.to, from)).await?;
                 note_at = Instant::now() + NOTE_EVERY;
                 continue;
             }
@@ -132,9 +138,9 @@ impl<L: Leader> Sender<'_, L> {
                 .first()
                 .ok_or_else(|| ReplicationError::unavailable("another leader has sent the queue"))?
                 .at_ms;
-            let upto = Sequence(from.0 + page.len() as u64);
+            let upto = ChangeSequence(from.0 + page.len() as u64);
             stream::iter(batches(page, self.to))
-                .for_each_concurrent(BATCHES_AT_ONCE, |batch| self.hand_over(batch))
+                .for_each_concurrent(BATCHES_AT_ONCE, |batch| self.send_until_received(batch))
                 .await;
             self.progress.of(self.to, |sent| {
                 (sent.upto, sent.latency_ms) = (upto, leader.now_ms().saturating_sub(oldest_ms))
@@ -150,10 +156,10 @@ impl<L: Leader> Sender<'_, L> {
                 return Ok(());
             };
             let page = self.leader.partition().versions(&span)?;
-            self.hand_over(page.found).await;
+            self.send_until_received(page.found).await;
             carry_out(
                 self.leader,
-                ShareEffect::Copied {
+                GlobalTableEffect::Copied {
                     to: self.to,
                     revision: sharing.revision,
                     rest: page.rest,
@@ -164,15 +170,15 @@ impl<L: Leader> Sender<'_, L> {
     }
 
     /// Sends item versions to a peer region, and retries until it has them all, however long a network partition lasts.
-    async fn hand_over(&self, versions: Vec<Version>) {
-        let mut ask = Ask::Take(versions);
+    async fn send_until_received(&self, versions: Vec<ItemVersion>) {
+        let mut ask = ReplicationRequest::Take(versions);
         let mut backoff = SEND_BACKOFF;
         loop {
             let reply = self.leader.ask(self.to, &ask).await;
             self.progress.of(self.to, |sent| {
                 sent.trouble = reply.as_ref().err().map(ReplicationError::to_string)
             });
-            if let (Ok(Reply::Left(left)), Ask::Take(versions)) = (reply, &mut ask) {
+            if let (Ok(Reply::Left(left)), ReplicationRequest::Take(versions)) = (reply, &mut ask) {
                 if left.is_empty() {
                     return;
                 }

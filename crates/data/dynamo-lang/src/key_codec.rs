@@ -24,7 +24,7 @@ const PAIRS_MAX: usize = 19;
 /// The bytes are not a valid encoded key value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("damaged key")]
-pub struct DamagedKey;
+pub struct KeyDecodeError;
 
 /// Where in the hash space a hash key lives: XXH3 with 64 bits over its encoded bytes.
 #[must_use]
@@ -54,10 +54,10 @@ pub fn encode_prefix(prefix: &[u8]) -> Vec<u8> {
 ///
 /// # Errors
 /// When the bytes do not start with an encoded value of that type.
-pub fn decode(kind: ScalarType, bytes: &mut &[u8]) -> Result<AttributeValue, DamagedKey> {
+pub fn decode(kind: ScalarType, bytes: &mut &[u8]) -> Result<AttributeValue, KeyDecodeError> {
     Ok(match kind {
         ScalarType::S => {
-            AttributeValue::S(String::from_utf8(decode_bytes(bytes)?).map_err(|_| DamagedKey)?)
+            AttributeValue::S(String::from_utf8(decode_bytes(bytes)?).map_err(|_| KeyDecodeError)?)
         }
         ScalarType::B => AttributeValue::B(decode_bytes(bytes)?),
         ScalarType::N => AttributeValue::N(decode_number(bytes)?),
@@ -87,7 +87,7 @@ fn encode_bytes(bytes: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(&[0, 0]);
 }
 
-fn decode_bytes(bytes: &mut &[u8]) -> Result<Vec<u8>, DamagedKey> {
+fn decode_bytes(bytes: &mut &[u8]) -> Result<Vec<u8>, KeyDecodeError> {
     let mut value = Vec::new();
     let mut at = 0;
     loop {
@@ -104,7 +104,7 @@ fn decode_bytes(bytes: &mut &[u8]) -> Result<Vec<u8>, DamagedKey> {
                 value.push(*byte);
                 at += 1;
             }
-            _ => return Err(DamagedKey),
+            _ => return Err(KeyDecodeError),
         }
     }
 }
@@ -141,43 +141,43 @@ fn digit_pairs(mut digits: u128) -> ([u8; PAIRS_MAX], usize) {
     (pairs, pairs_count)
 }
 
-fn decode_number(bytes: &mut &[u8]) -> Result<Number, DamagedKey> {
+fn decode_number(bytes: &mut &[u8]) -> Result<Number, KeyDecodeError> {
     let mask = match take(bytes)? {
         ZERO => return Ok(Number::ZERO),
         NEGATIVE => u8::MAX,
         POSITIVE => 0,
-        _ => return Err(DamagedKey),
+        _ => return Err(KeyDecodeError),
     };
     let magnitude = i32::from(take(bytes)? ^ mask) - BIAS;
     let mut digits: i128 = 0;
     for count in 1..=PAIRS_MAX {
         let byte = take(bytes)? ^ mask;
         if byte / 2 > 99 {
-            return Err(DamagedKey);
+            return Err(KeyDecodeError);
         }
         digits = digits * 100 + i128::from(byte / 2);
         // Reject trailing zeros: each number has only one valid encoding.
         if byte == 0 {
-            return Err(DamagedKey);
+            return Err(KeyDecodeError);
         }
         if byte % 2 == 0 {
             let places = i32::try_from(count * 2).expect("at most 38");
             let signed = if mask == 0 { digits } else { -digits };
             let number =
-                Number::from_parts(signed, magnitude + 1 - places).map_err(|_| DamagedKey)?;
+                Number::from_parts(signed, magnitude + 1 - places).map_err(|_| KeyDecodeError)?;
             // Reject a leading zero digit: each number has only one valid encoding.
             return if number.magnitude() == magnitude {
                 Ok(number)
             } else {
-                Err(DamagedKey)
+                Err(KeyDecodeError)
             };
         }
     }
-    Err(DamagedKey)
+    Err(KeyDecodeError)
 }
 
-fn take(bytes: &mut &[u8]) -> Result<u8, DamagedKey> {
-    let (first, rest) = bytes.split_first().ok_or(DamagedKey)?;
+fn take(bytes: &mut &[u8]) -> Result<u8, KeyDecodeError> {
+    let (first, rest) = bytes.split_first().ok_or(KeyDecodeError)?;
     *bytes = rest;
     Ok(*first)
 }

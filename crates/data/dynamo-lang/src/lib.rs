@@ -17,11 +17,11 @@ mod value;
 
 pub use error::ValidationError;
 pub use expression::{
-    Condition, ConditionKind, EXPRESSION_BYTES_MAX, KeyCondition, Placeholders, Projection,
-    SortCondition, Update, Updated, check_scalar_keys,
+    Condition, ConditionKind, EXPRESSION_BYTES_MAX, KeyCondition, ParsedUpdate, Placeholders,
+    Projection, SortCondition, UpdatedItem, check_scalar_keys,
 };
 pub use key::{EncodedKey, HASH_KEY_BYTES_MAX, KeySchema, RANGE_KEY_BYTES_MAX};
 pub use number::{Number, NumberError};
-pub use path::{Path, PathStep, check_name};
+pub use path::{DocumentPath, PathStep, check_name};
 pub use size::{ITEM_BYTES_MAX, item_bytes, value_bytes};
 pub use value::{AttributeValue, Item, ScalarType};

@@ -33,18 +33,18 @@ pub enum PathStep {
 
 /// A document path in an item: a top-level attribute, followed by map keys and list indexes. Placeholders are already replaced.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Path {
+pub struct DocumentPath {
     /// The name of the top-level attribute at which the document path begins.
     pub attribute: String,
     /// The map keys and list indexes that follow the top-level attribute.
     pub steps: Vec<PathStep>,
 }
 
-impl Path {
+impl DocumentPath {
     /// The path of a top-level attribute.
     #[must_use]
-    pub fn top(attribute: impl Into<String>) -> Path {
-        Path {
+    pub fn top(attribute: impl Into<String>) -> DocumentPath {
+        DocumentPath {
             attribute: attribute.into(),
             steps: Vec::new(),
         }

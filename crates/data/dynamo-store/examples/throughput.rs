@@ -10,7 +10,7 @@ use quorate_dynamo_lang::json::read_item;
 use quorate_dynamo_lang::{Item, KeySchema, ScalarType};
 use quorate_dynamo_store::{
     GlobalIndex, HashRange, IndexProjection, Latch, LocalIndex, PartitionId, PartitionKind,
-    PartitionSpec, Store, TableKey, WriteOp,
+    PartitionSpec, PartitionStore, StoredTableId, WriteOp,
 };
 
 /// The number of writes in each benchmark run.
@@ -32,7 +32,7 @@ fn main() {
 
 fn plain() -> PartitionSpec {
     PartitionSpec {
-        table: TableKey(1),
+        table: StoredTableId(1),
         range: HashRange::ALL,
         schema: KeySchema::of(("pk", ScalarType::S), Some(("sk", ScalarType::N))),
         local_indexes: Vec::new(),
@@ -73,7 +73,7 @@ fn item(n: usize) -> Item {
 
 async fn measure(name: &str, spec: PartitionSpec, batch: usize) {
     let folder = tempfile::tempdir().unwrap();
-    let store = Store::open(folder.path()).unwrap();
+    let store = PartitionStore::open(folder.path()).unwrap();
     let schema = spec.schema.clone();
     let partition = store.create(PartitionId(1), spec).unwrap();
     let ops: Vec<WriteOp> = (0..WRITES)

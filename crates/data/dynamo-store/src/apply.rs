@@ -7,19 +7,19 @@
 use std::io;
 
 use crate::bytes::Bytes;
-use crate::derive::{self, ItemView};
-use crate::effect::{Effect, OutboxEntry, Outcome, WriteEffect};
+use crate::derived_rows::{self, IndexedItemView};
 use crate::error::StoreError;
-use crate::layout::{self, Space};
-use crate::partition::{Described, Partition};
-use crate::record::{self, Record};
-use crate::sharing::Lineage;
-use crate::spec::position_of;
-use crate::work::Work;
+use crate::global_table::PaxosLineage;
+use crate::key_layout::{self, RowKind};
+use crate::log_effect::{ApplyOutcome, GsiOutboxEntry, PartitionEffect, WriteEffect};
+use crate::partition::{Partition, PartitionMetadata};
+use crate::partition_spec::position_of;
+use crate::record::{self, StoredItem};
+use crate::write_batch::StagedWriteBatch;
 
 impl Partition {
-    /// Atomically applies effects and records `mark`, the applied log position. Returns each effect's encoded [`Outcome`]. Does
-    /// not fsync: see [`crate::Store::flush`]. Does nothing if that mark is already recorded.
+    /// Atomically applies effects and records `mark`, the applied log position. Returns each effect's encoded [`ApplyOutcome`]. Does
+    /// not fsync: see [`crate::PartitionStore::flush`]. Does nothing if that mark is already recorded.
     ///
     /// # Errors
     /// When an effect is damaged or the database fails; the partition is stopped then.
@@ -28,17 +28,17 @@ impl Partition {
         let _one = inner.applying();
         inner.check_poison()?;
         let outcomes = inner.poison_on_error(self.apply_all(effects, mark))?;
-        Ok(outcomes.iter().map(Outcome::encode).collect())
+        Ok(outcomes.iter().map(ApplyOutcome::encode).collect())
     }
 
-    fn apply_all(&self, effects: &[&[u8]], mark: &[u8]) -> Result<Vec<Outcome>, StoreError> {
-        let mut work = Work::begin(&self.inner)?;
+    fn apply_all(&self, effects: &[&[u8]], mark: &[u8]) -> Result<Vec<ApplyOutcome>, StoreError> {
+        let mut work = StagedWriteBatch::begin(&self.inner)?;
         if work.head.mark.as_ref().is_some_and(|noted| noted.0 == mark) {
-            return Ok(vec![Outcome::Ignored; effects.len()]);
+            return Ok(vec![ApplyOutcome::Ignored; effects.len()]);
         }
         let mut outcomes = Vec::with_capacity(effects.len());
         for bytes in effects {
-            outcomes.push(work.apply(Effect::decode(bytes)?)?);
+            outcomes.push(work.apply(PartitionEffect::decode(bytes)?)?);
         }
         work.head.mark = Some(Bytes(mark.to_vec()));
         work.commit()?;
@@ -46,34 +46,34 @@ impl Partition {
     }
 }
 
-impl Work<'_> {
-    fn apply(&mut self, effect: Effect) -> Result<Outcome, StoreError> {
+impl StagedWriteBatch<'_> {
+    fn apply(&mut self, effect: PartitionEffect) -> Result<ApplyOutcome, StoreError> {
         match effect {
-            Effect::Write(write) => self.apply_write(write),
-            Effect::Prepare(prepare) => self.apply_prepare(prepare),
-            Effect::Commit { txn } => self.apply_commit(txn, None),
-            Effect::CommitAt { txn, stamp_ms } => self.apply_commit(txn, Some(stamp_ms)),
-            Effect::SetTaps { taps, clock_ms } => Ok(self.apply_taps(taps, clock_ms)),
-            Effect::Release { taps } => Ok(self.apply_release(&taps)),
-            Effect::Share(effect) => self.apply_share(effect),
-            Effect::Abort { txn } => self.apply_abort(txn),
-            Effect::TrimOutbox { upto } => self.apply_trim(upto),
-            Effect::IndexBatch { source, entries } => self.apply_batch(source, entries),
-            Effect::Fence { source } => self.apply_fence(source),
-            Effect::Split {
+            PartitionEffect::Write(write) => self.apply_write(write),
+            PartitionEffect::Prepare(prepare) => self.apply_prepare(prepare),
+            PartitionEffect::Commit { txn } => self.apply_commit(txn, None),
+            PartitionEffect::CommitAt { txn, stamp_ms } => self.apply_commit(txn, Some(stamp_ms)),
+            PartitionEffect::SetTaps { taps, clock_ms } => Ok(self.apply_taps(taps, clock_ms)),
+            PartitionEffect::Release { taps } => Ok(self.apply_release(&taps)),
+            PartitionEffect::Share(effect) => self.apply_share(effect),
+            PartitionEffect::Abort { txn } => self.apply_abort(txn),
+            PartitionEffect::TrimOutbox { upto } => self.apply_trim(upto),
+            PartitionEffect::IndexBatch { source, entries } => self.apply_batch(source, entries),
+            PartitionEffect::Fence { source } => self.apply_fence(source),
+            PartitionEffect::Split {
                 at,
                 right,
                 right_items,
                 right_bytes,
             } => self.apply_split(at, right, right_items, right_bytes),
-            Effect::SetIndexes {
+            PartitionEffect::SetIndexes {
                 global_indexes,
                 ttl_attribute,
             } => {
                 if self.head.locks > 0 {
-                    return Ok(Outcome::Refused);
+                    return Ok(ApplyOutcome::Refused);
                 }
-                let mut described = Described::clone(&self.described);
+                let mut described = PartitionMetadata::clone(&self.described);
                 let is_ttl_changed = described.spec.ttl_attribute != ttl_attribute;
                 described.spec.global_indexes = global_indexes;
                 described.spec.ttl_attribute = ttl_attribute;
@@ -82,9 +82,9 @@ impl Work<'_> {
                 if is_ttl_changed {
                     self.index_ttl()?;
                 }
-                Ok(Outcome::Applied)
+                Ok(ApplyOutcome::Applied)
             }
-            Effect::Backfill {
+            PartitionEffect::Backfill {
                 index,
                 after,
                 limit,
@@ -93,24 +93,24 @@ impl Work<'_> {
     }
 
     /// Why a write can no longer be applied, if so: the partition has split, or its indexes have changed, since it was evaluated.
-    pub(crate) fn outdated(&self, write: &WriteEffect) -> Option<Outcome> {
+    pub(crate) fn outdated(&self, write: &WriteEffect) -> Option<ApplyOutcome> {
         if !self.spec().range.contains(write.position()) {
-            return Some(Outcome::WrongPartition);
+            return Some(ApplyOutcome::WrongPartition);
         }
-        (write.revision != self.described.revision).then_some(Outcome::Stale)
+        (write.revision != self.described.revision).then_some(ApplyOutcome::Stale)
     }
 
-    fn apply_write(&mut self, write: WriteEffect) -> Result<Outcome, StoreError> {
+    fn apply_write(&mut self, write: WriteEffect) -> Result<ApplyOutcome, StoreError> {
         if let Some(outcome) = self.outdated(&write) {
             return Ok(outcome);
         }
         if !self.head.sharing.takes_writes() {
-            return Ok(Outcome::Refused);
+            return Ok(ApplyOutcome::Refused);
         }
-        self.stamp_own(&write, Lineage::default());
+        self.stamp_own(&write, PaxosLineage::default());
         self.note_change(&write, None)?;
         self.write(write)?;
-        Ok(Outcome::Applied)
+        Ok(ApplyOutcome::Applied)
     }
 
     /// Writes an item and its derived rows.
@@ -119,7 +119,7 @@ impl Work<'_> {
         self.write_collection(&write)?;
         let table = self.spec().table;
         if let Some(expiry) = write.old_expiry {
-            self.remove(layout::ttl_row(table, expiry, &write.key.0));
+            self.remove(key_layout::ttl_row(table, expiry, &write.key.0));
         }
         if !self.spec().local_indexes.is_empty()
             || !write.global.is_empty()
@@ -127,7 +127,7 @@ impl Work<'_> {
         {
             self.write_derived(&write)?;
         }
-        let row = layout::row(table, Space::Items, &write.key.0);
+        let row = key_layout::row(table, RowKind::Items, &write.key.0);
         match write.image {
             Some(image) => self.put(row, image.0),
             None => self.remove(row),
@@ -154,7 +154,7 @@ impl Work<'_> {
         // An item collection is identified by the hash part of its items' keys.
         let hash_end = self.hash_end(&write.key.0)?;
         let collection = &write.key.0[..hash_end];
-        let row = layout::row(self.spec().table, Space::Collections, collection);
+        let row = key_layout::row(self.spec().table, RowKind::Collections, collection);
         let before: u64 = match self.get(&row)? {
             Some(bytes) => record::decode(&bytes, "item collection")?,
             None => 0,
@@ -196,9 +196,9 @@ impl Work<'_> {
         }
         if let Some(expiry) = record
             .as_ref()
-            .and_then(|record| derive::expiry(self.spec(), &record.item))
+            .and_then(|record| derived_rows::expiry(self.spec(), &record.item))
         {
-            let row = layout::ttl_row(self.spec().table, expiry, &write.key.0);
+            let row = key_layout::ttl_row(self.spec().table, expiry, &write.key.0);
             self.put(row, Vec::new());
         }
         Ok(())
@@ -207,14 +207,14 @@ impl Work<'_> {
     fn write_local(
         &mut self,
         write: &WriteEffect,
-        record: Option<&Record>,
+        record: Option<&StoredItem>,
     ) -> Result<(), StoreError> {
         let described = std::sync::Arc::clone(&self.described);
         let spec = &described.spec;
         for change in &write.local {
-            let space = Space::Local(change.index);
+            let space = RowKind::Local(change.index);
             if let Some(gone) = &change.gone {
-                self.remove(layout::row(spec.table, space, &gone.0));
+                self.remove(key_layout::row(spec.table, space, &gone.0));
             }
             let Some(record) = record.filter(|_| change.put) else {
                 continue;
@@ -224,23 +224,24 @@ impl Work<'_> {
             let (Some(index), Some(parts)) = (index, parts) else {
                 return Err(StoreError::Damaged("effect"));
             };
-            let Some(key) = derive::local_key(index, write.position(), &parts, &record.item) else {
+            let Some(key) = derived_rows::local_key(index, write.position(), &parts, &record.item)
+            else {
                 return Err(StoreError::Damaged("effect"));
             };
-            let row = ItemView::local(spec, index).row(record);
-            self.put(layout::row(spec.table, space, &key), row);
+            let row = IndexedItemView::local(spec, index).row(record);
+            self.put(key_layout::row(spec.table, space, &key), row);
         }
         Ok(())
     }
 
     /// Queues the item's GSI row in the outbox, if the item belongs in that index.
-    pub(crate) fn send_item(&mut self, index: u16, base_position: u64, record: &Record) {
+    pub(crate) fn send_item(&mut self, index: u16, base_position: u64, record: &StoredItem) {
         let described = std::sync::Arc::clone(&self.described);
         let Some(index) = described.spec.global_index(index) else {
             return;
         };
-        if let Some(row) = derive::global_key(&described.spec, index, &record.item) {
-            let image = ItemView::global(&described.spec, index).row(record);
+        if let Some(row) = derived_rows::global_key(&described.spec, index, &record.item) {
+            let image = IndexedItemView::global(&described.spec, index).row(record);
             let place = (index.id, record.version, base_position);
             self.send(place, Bytes(row), Some(Bytes(image)));
         }
@@ -255,7 +256,7 @@ impl Work<'_> {
         let sequence = self.head.outbox_next;
         self.head.outbox_next += 1;
         self.head.outbox_len += 1;
-        let entry = OutboxEntry {
+        let entry = GsiOutboxEntry {
             sequence,
             index,
             version,
@@ -263,7 +264,7 @@ impl Work<'_> {
             row,
             image,
         };
-        self.put_value(layout::outbox_row(self.inner.id, sequence), &entry);
+        self.put_value(key_layout::outbox_row(self.inner.id, sequence), &entry);
     }
 
     fn apply_backfill(
@@ -271,21 +272,21 @@ impl Work<'_> {
         index: u16,
         after: Option<Vec<u8>>,
         limit: u32,
-    ) -> Result<Outcome, StoreError> {
+    ) -> Result<ApplyOutcome, StoreError> {
         if self.spec().global_index(index).is_none() {
-            return Ok(Outcome::Refused);
+            return Ok(ApplyOutcome::Refused);
         }
         let table = self.spec().table;
-        let (mut from, to) = layout::positions(table, Space::Items, self.spec().range);
+        let (mut from, to) = key_layout::positions(table, RowKind::Items, self.spec().range);
         if let Some(after) = after {
-            let mut behind = layout::row(table, Space::Items, &after);
+            let mut behind = key_layout::row(table, RowKind::Items, &after);
             behind.push(0);
             from = from.max(behind);
         }
         if from >= to {
-            return Ok(Outcome::Next(None));
+            return Ok(ApplyOutcome::Next(None));
         }
-        let prefix = layout::space(table, Space::Items).len();
+        let prefix = key_layout::space(table, RowKind::Items).len();
         let rows = self.range(&from, &to, limit.max(1) as usize)?;
         let full = rows.len() == limit.max(1) as usize;
         let mut last = None;
@@ -295,6 +296,6 @@ impl Work<'_> {
             self.send_item(index, position, &record::decode_record(&value)?);
             last = Some(key.to_vec());
         }
-        Ok(Outcome::Next(last.filter(|_| full)))
+        Ok(ApplyOutcome::Next(last.filter(|_| full)))
     }
 }

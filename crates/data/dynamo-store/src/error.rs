@@ -2,7 +2,7 @@
 
 use quorate_dynamo_lang::{Item, ValidationError};
 
-use crate::spec::TxnId;
+use crate::partition_spec::TxnId;
 
 /// The store itself failed: nothing about the request.
 #[derive(Debug, thiserror::Error)]

@@ -6,20 +6,20 @@
 use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
-use crate::effect::{OutboxEntry, Outcome};
 use crate::error::StoreError;
-use crate::layout::{self, Space};
+use crate::key_layout::{self, RowKind};
+use crate::log_effect::{ApplyOutcome, GsiOutboxEntry};
 use crate::partition::Partition;
+use crate::partition_spec::{GsiSenderId, PartitionKind, position_of};
 use crate::record;
-use crate::spec::{PartitionKind, SourceId, position_of};
-use crate::work::Work;
+use crate::write_batch::StagedWriteBatch;
 
 /// Maximum outbox entries that one trim deletes. The sender trims before that many accumulate.
 const TRIM_MAX: usize = 65_536;
 
 /// The state with which a GSI partition deduplicates the updates from one base table partition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Arrived {
+struct GsiDedupState {
     generation: u32,
     last: u64,
 }
@@ -29,10 +29,10 @@ impl Partition {
     ///
     /// # Errors
     /// When the store failed.
-    pub fn outbox(&self, from: u64, limit: usize) -> Result<Vec<OutboxEntry>, StoreError> {
+    pub fn outbox(&self, from: u64, limit: usize) -> Result<Vec<GsiOutboxEntry>, StoreError> {
         let floor = self.inner.serving()?.head.outbox_floor;
-        let first = layout::outbox_row(self.inner.id, from.max(floor));
-        let end = layout::after(&layout::outbox(self.inner.id));
+        let first = key_layout::outbox_row(self.inner.id, from.max(floor));
+        let end = key_layout::after(&key_layout::outbox(self.inner.id));
         let rows = self.inner.shared.rows.range(first..end).take(limit);
         let read = rows.map(|row| record::decode(&row.value()?, "outbox entry"));
         self.inner.poison_on_error(read.collect())
@@ -54,27 +54,31 @@ impl Partition {
     ///
     /// # Errors
     /// When the store failed.
-    pub fn arrived(&self, source: SourceId) -> Result<u64, StoreError> {
+    pub fn last_applied_from(&self, source: GsiSenderId) -> Result<u64, StoreError> {
         self.inner.serving()?;
-        let row = layout::source_row(self.inner.id, source.partition);
+        let row = key_layout::source_row(self.inner.id, source.partition);
         let Some(bytes) = self.inner.found(self.inner.shared.rows.get(row))? else {
             return Ok(0);
         };
-        let arrived: Arrived = self
+        let arrived: GsiDedupState = self
             .inner
             .poison_on_error(record::decode(&bytes, "source"))?;
         Ok(arrived.last)
     }
 }
 
-impl Work<'_> {
-    pub(crate) fn apply_trim(&mut self, upto: u64) -> Result<Outcome, StoreError> {
+impl StagedWriteBatch<'_> {
+    pub(crate) fn apply_trim(&mut self, upto: u64) -> Result<ApplyOutcome, StoreError> {
         let end = upto.saturating_add(1).min(self.head.outbox_next);
         if end <= self.head.outbox_floor {
-            return Ok(Outcome::Ignored);
+            return Ok(ApplyOutcome::Ignored);
         }
-        let first = layout::outbox_row(self.inner.id, self.head.outbox_floor);
-        let rows = self.range(&first, &layout::outbox_row(self.inner.id, end), TRIM_MAX)?;
+        let first = key_layout::outbox_row(self.inner.id, self.head.outbox_floor);
+        let rows = self.range(
+            &first,
+            &key_layout::outbox_row(self.inner.id, end),
+            TRIM_MAX,
+        )?;
         if rows.len() < TRIM_MAX {
             self.head.outbox_floor = end;
         }
@@ -84,46 +88,46 @@ impl Work<'_> {
         }
         self.head.outbox_len = self.head.outbox_len.saturating_sub(gone);
         Ok(if gone == 0 {
-            Outcome::Ignored
+            ApplyOutcome::Ignored
         } else {
-            Outcome::Applied
+            ApplyOutcome::Applied
         })
     }
 
-    fn arrived(&self, source: SourceId) -> Result<Arrived, StoreError> {
-        let row = layout::source_row(self.inner.id, source.partition);
+    fn last_applied_from(&self, source: GsiSenderId) -> Result<GsiDedupState, StoreError> {
+        let row = key_layout::source_row(self.inner.id, source.partition);
         match self.get(&row)? {
             Some(bytes) => record::decode(&bytes, "source"),
-            None => Ok(Arrived::default()),
+            None => Ok(GsiDedupState::default()),
         }
     }
 
-    pub(crate) fn apply_fence(&mut self, source: SourceId) -> Result<Outcome, StoreError> {
-        let mut arrived = self.arrived(source)?;
+    pub(crate) fn apply_fence(&mut self, source: GsiSenderId) -> Result<ApplyOutcome, StoreError> {
+        let mut arrived = self.last_applied_from(source)?;
         if source.generation <= arrived.generation {
-            return Ok(Outcome::Ignored);
+            return Ok(ApplyOutcome::Ignored);
         }
         arrived.generation = source.generation;
-        let row = layout::source_row(self.inner.id, source.partition);
+        let row = key_layout::source_row(self.inner.id, source.partition);
         self.put_value(row, &arrived);
-        Ok(Outcome::Applied)
+        Ok(ApplyOutcome::Applied)
     }
 
     pub(crate) fn apply_batch(
         &mut self,
-        source: SourceId,
-        entries: Vec<OutboxEntry>,
-    ) -> Result<Outcome, StoreError> {
-        let mut arrived = self.arrived(source)?;
+        source: GsiSenderId,
+        entries: Vec<GsiOutboxEntry>,
+    ) -> Result<ApplyOutcome, StoreError> {
+        let mut arrived = self.last_applied_from(source)?;
         let is_index = matches!(self.spec().kind, PartitionKind::IndexOf { .. });
         if !is_index || source.generation < arrived.generation {
-            return Ok(Outcome::Refused);
+            return Ok(ApplyOutcome::Refused);
         }
         let range = self.spec().range;
         let inside =
-            |entry: &OutboxEntry| position_of(&entry.row.0).is_some_and(|p| range.contains(p));
+            |entry: &GsiOutboxEntry| position_of(&entry.row.0).is_some_and(|p| range.contains(p));
         if !entries.iter().all(inside) {
-            return Ok(Outcome::WrongPartition);
+            return Ok(ApplyOutcome::WrongPartition);
         }
         let before = arrived;
         for entry in entries {
@@ -133,18 +137,18 @@ impl Work<'_> {
             }
         }
         if arrived == before {
-            return Ok(Outcome::Ignored);
+            return Ok(ApplyOutcome::Ignored);
         }
         arrived.generation = source.generation;
-        let row = layout::source_row(self.inner.id, source.partition);
+        let row = key_layout::source_row(self.inner.id, source.partition);
         self.put_value(row, &arrived);
-        Ok(Outcome::Applied)
+        Ok(ApplyOutcome::Applied)
     }
 
     /// Applies one queued update to the GSI, unless the row has a newer version. After a split, two base partitions may send the
     /// same update.
-    fn take(&mut self, entry: OutboxEntry) -> Result<(), StoreError> {
-        let row = layout::row(self.spec().table, Space::Items, &entry.row.0);
+    fn take(&mut self, entry: GsiOutboxEntry) -> Result<(), StoreError> {
+        let row = key_layout::row(self.spec().table, RowKind::Items, &entry.row.0);
         if let Some(bytes) = self.get(&row)? {
             let there = record::decode_record(&bytes)?;
             if there.version > entry.version {

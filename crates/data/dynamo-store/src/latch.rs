@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::spec::ItemKey;
+use crate::partition_spec::ItemKey;
 
 /// The timeout for acquiring the in-memory locks on all of a request's keys.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -21,12 +21,12 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 #[error("the keys were held by other writers for too long")]
 pub struct LatchTimeout;
 
-type Held = Mutex<HashMap<u64, Arc<AsyncMutex<()>>>>;
+type LatchMutexMap = Mutex<HashMap<u64, Arc<AsyncMutex<()>>>>;
 
 /// The in-memory key locks (latches) of one partition.
 #[derive(Debug, Default)]
 pub(crate) struct LatchTable {
-    held: Arc<Held>,
+    held: Arc<LatchMutexMap>,
 }
 
 /// An exclusive in-memory lock for evaluating writes to some keys. Held until their proposals are applied, or known to have
@@ -36,18 +36,18 @@ pub struct Latch {
     // The mutex guards. They are declared first so that they drop first: each holds a reference to its mutex, which the cleanup
     // counts.
     guards: Vec<OwnedMutexGuard<()>>,
-    entries: Vec<Entry>,
+    entries: Vec<LatchMutexRef>,
 }
 
 /// A reference to the mutex that latches an item's key, kept by a request that holds the latch or waits for it.
 #[derive(Debug)]
-struct Entry {
+struct LatchMutexRef {
     hash: u64,
     mutex: Arc<AsyncMutex<()>>,
-    held: Arc<Held>,
+    held: Arc<LatchMutexMap>,
 }
 
-impl Drop for Entry {
+impl Drop for LatchMutexRef {
     fn drop(&mut self) {
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         // Only the lock table and this entry still refer to the mutex. So nobody waits for it, and nobody can start to while the
@@ -89,9 +89,9 @@ impl LatchTable {
         latch
     }
 
-    fn entry(&self, hash: u64) -> Entry {
+    fn entry(&self, hash: u64) -> LatchMutexRef {
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        Entry {
+        LatchMutexRef {
             hash,
             mutex: Arc::clone(held.entry(hash).or_default()),
             held: Arc::clone(&self.held),

@@ -1,6 +1,6 @@
 //! One partition of a table: items, indexes, deterministic apply.
 //!
-//! A node has one [`Store`], and in it a [`Partition`] for each replica that it holds. The leader *evaluates* a write
+//! A node has one [`PartitionStore`], and in it a [`Partition`] for each replica that it holds. The leader *evaluates* a write
 //! under a latch against its own state, which gives an effect; every replica *applies* effects in the log's order.
 //!
 //! Owns the layout on disk, what an effect means, secondary indexes, locks of transactions and TTL. Must not know of Raft, of
@@ -11,62 +11,64 @@
 //! ```
 
 mod apply;
+mod bulk_load;
 mod bytes;
 mod changes;
-mod dead_rows;
-mod derive;
-mod effect;
+mod derived_rows;
 mod error;
-mod evaluate;
-mod expected;
+mod global_table;
 mod index_batch;
+mod key_layout;
 mod latch;
-mod layout;
 mod limits;
+mod log_effect;
 mod net_changes;
-mod page;
 mod partition;
+mod partition_spec;
+mod pipelined_writes;
 mod query;
 mod range_rows;
 mod record;
+mod result_page;
 mod scan;
-mod seed;
-mod sharing;
 mod snapshot;
-mod spec;
 mod split;
 mod store;
+mod tombstones;
 mod transaction;
 mod ttl;
-mod work;
 mod write;
+mod write_batch;
+mod write_evaluation;
 
 #[cfg(test)]
 mod tests;
 
+pub use bulk_load::{BulkLoadBatch, BulkLoadRows, NewGsiRows, UnsortedGsiRows, UnsortedItems};
 pub use changes::{
-    Change, ChangeLog, ChangePage, Extent, Image, Sequence, Shard, ShardId, Tap, TapId, Taps,
+    ChangeConsumer, ChangeConsumerId, ChangeConsumers, ChangeLog, ChangeLogExtent, ChangePage,
+    ChangeSequence, EncodedItem, ItemChange, ShardId, StreamShard,
 };
-pub use effect::{Effect, OutboxEntry, Outcome};
 pub use error::{ReadError, StoreError, WriteError};
-pub use expected::Expected;
+pub use global_table::{
+    Ballot, GlobalReplicationState, GlobalTableEffect, HybridTime, ItemVersion, KeyPage, KeySpan,
+    LocalWriteMode, PaxosLineage, PaxosRegister, PeerRegionProgress, QueuedWrite,
+    RegionalReplicaId, ReplicationPlan, WriteTimestamp,
+};
 pub use latch::{Latch, LatchTimeout};
-pub use limits::Limits;
+pub use limits::StoreLimits;
+pub use log_effect::{ApplyOutcome, GsiOutboxEntry, PartitionEffect};
 pub use net_changes::NetChanges;
-pub use page::{IndexRef, Page, Wanted};
-pub use partition::{Partition, PartitionStats, ReadItem};
+pub use partition::{ItemReadResult, Partition, PartitionStats};
+pub use partition_spec::{
+    GlobalIndex, GsiSenderId, HashRange, IndexProjection, ItemKey, LocalIndex, PartitionId,
+    PartitionKind, PartitionSpec, StoredTableId, TxnId,
+};
+pub use pipelined_writes::PipelinedWriteGuard;
 pub use query::QueryPlan;
+pub use result_page::{IndexRef, PageReadOptions, ResultPage};
 pub use scan::ScanPlan;
-pub use seed::{IndexRows, SeedPart, Seeds, Unsorted, UnsortedIndex};
-pub use sharing::{
-    Ballot, KeyPage, Lineage, MemberId, Peer, Plan, Queued, Register, ShareEffect, Sharing, Span,
-    Stamp, Stance, Time, Version,
-};
-pub use spec::{
-    GlobalIndex, HashRange, IndexProjection, ItemKey, LocalIndex, PartitionId, PartitionKind,
-    PartitionSpec, SourceId, TableKey, TxnId,
-};
 pub use split::SplitPlan;
-pub use store::Store;
-pub use transaction::{Lock, Prepared};
-pub use write::{Evaluated, IndexUnits, WriteAnswer, WriteOp};
+pub use store::PartitionStore;
+pub use transaction::{PrepareOutcome, TransactionLock};
+pub use write::{EvaluatedWrite, IndexCapacityUnits, WriteAnswer, WriteOp};

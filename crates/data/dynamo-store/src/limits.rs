@@ -11,7 +11,7 @@ const PAGE_DEAD_ROWS: usize = 100_000;
 
 /// Limits of a store. The default is DynamoDB's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
+pub struct StoreLimits {
     /// The most bytes of an item collection.
     pub collection_bytes_max: u64,
     /// The most bytes that one page reads; the first item is read whatever its size.
@@ -22,9 +22,9 @@ pub struct Limits {
     pub shared_page_items: usize,
 }
 
-impl Default for Limits {
-    fn default() -> Limits {
-        Limits {
+impl Default for StoreLimits {
+    fn default() -> StoreLimits {
+        StoreLimits {
             collection_bytes_max: COLLECTION_BYTES_MAX,
             page_bytes_max: PAGE_BYTES_MAX,
             page_dead_rows: PAGE_DEAD_ROWS,

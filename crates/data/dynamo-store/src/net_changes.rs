@@ -7,7 +7,7 @@ use fjall::KeyspaceCreateOptions;
 use quorate_cipher::Cipher;
 use quorate_journal::encrypted::{Database, Keyspace};
 
-use crate::changes::Change;
+use crate::changes::ItemChange;
 use crate::error::StoreError;
 use crate::record;
 
@@ -34,9 +34,9 @@ impl NetChanges {
     ///
     /// # Errors
     /// When the disk fails.
-    pub fn add(&self, mut change: Change) -> Result<(), StoreError> {
+    pub fn add(&self, mut change: ItemChange) -> Result<(), StoreError> {
         if let Some(earlier) = self.rows.get(change.row())? {
-            change.old = record::decode::<Change>(&earlier, "change")?.old;
+            change.old = record::decode::<ItemChange>(&earlier, "change")?.old;
         }
         Ok(self.rows.insert(change.row(), record::encode(&change))?)
     }
@@ -45,12 +45,12 @@ impl NetChanges {
     ///
     /// # Errors
     /// When the disk fails.
-    pub fn has(&self, change: &Change) -> Result<bool, StoreError> {
+    pub fn has(&self, change: &ItemChange) -> Result<bool, StoreError> {
         Ok(self.rows.raw().contains_key(change.row())?)
     }
 
     /// Iterates over the net change of each item.
-    pub fn all(&self) -> impl Iterator<Item = Result<Change, StoreError>> {
+    pub fn all(&self) -> impl Iterator<Item = Result<ItemChange, StoreError>> {
         self.rows
             .iter()
             .map(|row| record::decode(&row.into_inner()?.1, "change"))

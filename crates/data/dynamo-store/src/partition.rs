@@ -12,30 +12,30 @@ use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
 use crate::changes::ChangeLog;
-use crate::dead_rows::DeadRows;
 use crate::error::{ReadError, StoreError};
-use crate::expected::{Expected, Images};
+use crate::global_table::GlobalReplicationState;
+use crate::key_layout::{self, RowKind};
 use crate::latch::{Latch, LatchTable, LatchTimeout};
-use crate::layout::{self, Space};
-use crate::limits::Limits;
+use crate::limits::StoreLimits;
+use crate::partition_spec::{GsiSenderId, ItemKey, PartitionId, PartitionSpec, TxnId};
+use crate::pipelined_writes::{PendingItemImages, PipelinedWriteGuard};
 use crate::record;
-use crate::sharing::Sharing;
-use crate::spec::{ItemKey, PartitionId, PartitionSpec, SourceId, TxnId};
-use crate::store::Registry;
-use crate::write::Evaluated;
+use crate::store::OpenPartitions;
+use crate::tombstones::TombstoneStats;
+use crate::write::EvaluatedWrite;
 
 /// The local key-value database that all DynamoDB partitions of a node share.
 #[derive(Clone)]
-pub(crate) struct Shared {
+pub(crate) struct SharedDatabase {
     pub(crate) db: Database,
     pub(crate) rows: Keyspace,
-    pub(crate) limits: Limits,
-    pub(crate) dead: Arc<DeadRows>,
+    pub(crate) limits: StoreLimits,
+    pub(crate) dead: Arc<TombstoneStats>,
 }
 
 /// The metadata of a DynamoDB partition that rarely changes, such as its schema and index definitions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Described {
+pub(crate) struct PartitionMetadata {
     pub(crate) spec: PartitionSpec,
     /// The revision of the index definitions, incremented with each change.
     pub(crate) revision: u32,
@@ -43,12 +43,12 @@ pub(crate) struct Described {
     pub(crate) generation: u32,
     /// The ids under which this partition sent GSI updates before a split. A GSI must refuse updates from those ids before it
     /// accepts this partition's.
-    pub(crate) fences: Vec<SourceId>,
+    pub(crate) fences: Vec<GsiSenderId>,
 }
 
 /// Whether the partition's stored state is usable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Status {
+pub(crate) enum PartitionStatus {
     Serving,
     /// A Raft snapshot is being installed, and only some of its rows are stored.
     Loading,
@@ -58,8 +58,8 @@ pub(crate) enum Status {
 
 /// Partition metadata that changes with every batch of applied Raft log entries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Head {
-    pub(crate) status: Status,
+pub(crate) struct AppliedMetadata {
+    pub(crate) status: PartitionStatus,
     pub(crate) mark: Option<Bytes>,
     pub(crate) items: u64,
     pub(crate) bytes: u64,
@@ -76,12 +76,12 @@ pub(crate) struct Head {
     pub(crate) log: ChangeLog,
     /// The partition's cross-region replication state. It has its own row, which exists only for a global table.
     #[serde(skip)]
-    pub(crate) sharing: Sharing,
+    pub(crate) sharing: GlobalReplicationState,
 }
 
-impl Head {
-    pub(crate) fn empty(status: Status) -> Head {
-        Head {
+impl AppliedMetadata {
+    pub(crate) fn empty(status: PartitionStatus) -> AppliedMetadata {
+        AppliedMetadata {
             status,
             mark: None,
             items: 0,
@@ -91,19 +91,19 @@ impl Head {
             outbox_floor: 0,
             locks: 0,
             log: ChangeLog::default(),
-            sharing: Sharing::default(),
+            sharing: GlobalReplicationState::default(),
         }
     }
 }
 
 /// The partition state visible to reads and write evaluation.
 #[derive(Debug)]
-pub(crate) struct State {
-    pub(crate) described: Arc<Described>,
-    pub(crate) head: Head,
+pub(crate) struct VisiblePartitionState {
+    pub(crate) described: Arc<PartitionMetadata>,
+    pub(crate) head: AppliedMetadata,
 }
 
-impl State {
+impl VisiblePartitionState {
     pub(crate) fn spec(&self) -> &PartitionSpec {
         &self.described.spec
     }
@@ -112,7 +112,7 @@ impl State {
 /// A replica of a partition. Cheap to clone.
 #[derive(Clone)]
 pub struct Partition {
-    pub(crate) inner: Arc<Inner>,
+    pub(crate) inner: Arc<PartitionInner>,
 }
 
 impl std::fmt::Debug for Partition {
@@ -121,15 +121,15 @@ impl std::fmt::Debug for Partition {
     }
 }
 
-pub(crate) struct Inner {
+pub(crate) struct PartitionInner {
     pub(crate) id: PartitionId,
-    pub(crate) shared: Shared,
-    pub(crate) registry: Weak<Registry>,
-    state: RwLock<Arc<State>>,
+    pub(crate) shared: SharedDatabase,
+    pub(crate) registry: Weak<OpenPartitions>,
+    state: RwLock<Arc<VisiblePartitionState>>,
     applying: Mutex<()>,
     latches: LatchTable,
     turns: LatchTable,
-    pub(crate) images: Arc<Images>,
+    pub(crate) images: Arc<PendingItemImages>,
     poisoned: AtomicBool,
 }
 
@@ -148,7 +148,7 @@ pub struct PartitionStats {
 
 /// A consistent read of one key.
 #[derive(Debug, Clone, PartialEq)]
-pub struct ReadItem {
+pub struct ItemReadResult {
     /// The item that was read; none if the key has no item.
     pub item: Option<Item>,
     /// The item's version; 0 if there is no item. The upper 48 bits are the writer's clock in milliseconds.
@@ -162,17 +162,17 @@ pub struct ReadItem {
 impl Partition {
     pub(crate) fn assemble(
         id: PartitionId,
-        shared: &Shared,
-        registry: Weak<Registry>,
-        described: Arc<Described>,
-        head: Head,
+        shared: &SharedDatabase,
+        registry: Weak<OpenPartitions>,
+        described: Arc<PartitionMetadata>,
+        head: AppliedMetadata,
     ) -> Partition {
         Partition {
-            inner: Arc::new(Inner {
+            inner: Arc::new(PartitionInner {
                 id,
                 shared: shared.clone(),
                 registry,
-                state: RwLock::new(Arc::new(State { described, head })),
+                state: RwLock::new(Arc::new(VisiblePartitionState { described, head })),
                 applying: Mutex::new(()),
                 latches: LatchTable::default(),
                 turns: LatchTable::default(),
@@ -196,8 +196,8 @@ impl Partition {
 
     /// The sender id with which this partition sends updates to global secondary indexes (GSIs).
     #[must_use]
-    pub fn source(&self) -> SourceId {
-        SourceId {
+    pub fn source(&self) -> GsiSenderId {
+        GsiSenderId {
             partition: self.inner.id,
             generation: self.inner.state().described.generation,
         }
@@ -206,7 +206,7 @@ impl Partition {
     /// The ids under which this partition sent GSI updates before a split. Such batches may still be in flight. So each GSI
     /// partition must refuse those ids before it accepts this partition's updates.
     #[must_use]
-    pub fn fences(&self) -> Vec<SourceId> {
+    pub fn fences(&self) -> Vec<GsiSenderId> {
         self.inner.state().described.fences.clone()
     }
 
@@ -234,7 +234,7 @@ impl Partition {
     /// Whether a snapshot install is incomplete. The partition has no state until one completes.
     #[must_use]
     pub fn is_loading(&self) -> bool {
-        self.inner.state().head.status == Status::Loading
+        self.inner.state().head.status == PartitionStatus::Loading
     }
 
     /// The partition's item count, size, outbox length and lock count.
@@ -272,14 +272,19 @@ impl Partition {
     ///
     /// # Errors
     /// As `latch`.
-    pub async fn turn(&self, key: &ItemKey) -> Result<Latch, LatchTimeout> {
+    pub async fn latch_proposals(&self, key: &ItemKey) -> Result<Latch, LatchTimeout> {
         self.inner.turns.lock(std::slice::from_ref(key)).await
     }
 
     /// Pipelines writes of `key`: while the returned guard lives, later writes in the same Raft term (`epoch`) are evaluated
     /// against the result of `evaluated`. Call it under the key's latch, before proposing the write to Raft.
     #[must_use]
-    pub fn expect(&self, key: &ItemKey, epoch: u64, evaluated: &mut Evaluated) -> Option<Expected> {
+    pub fn expect(
+        &self,
+        key: &ItemKey,
+        epoch: u64,
+        evaluated: &mut EvaluatedWrite,
+    ) -> Option<PipelinedWriteGuard> {
         let (revision, stored) = evaluated.image.take()?;
         Some(self.inner.images.expect(key, epoch, revision, stored))
     }
@@ -302,7 +307,7 @@ impl Partition {
     ///
     /// # Errors
     /// As `get`.
-    pub fn read(&self, key: &Item) -> Result<ReadItem, ReadError> {
+    pub fn read(&self, key: &Item) -> Result<ItemReadResult, ReadError> {
         let inner = &self.inner;
         let state = inner.serving()?;
         state.spec().schema.check_key(key)?;
@@ -310,15 +315,15 @@ impl Partition {
         let table = state.spec().table;
         let rows = &inner.shared.rows;
         let db_snapshot = inner.shared.db.snapshot();
-        let stored = db_snapshot.get(rows, layout::row(table, Space::Items, &key.0));
-        let locked = db_snapshot.get(rows, layout::row(table, Space::Locks, &key.0));
+        let stored = db_snapshot.get(rows, key_layout::row(table, RowKind::Items, &key.0));
+        let locked = db_snapshot.get(rows, key_layout::row(table, RowKind::Locks, &key.0));
         let record = inner.found(stored)?;
         let record = record.map(|bytes| inner.poison_on_error(record::decode_record(&bytes)));
         let locked = inner.found(locked)?;
         let locked = locked.map(|bytes| inner.poison_on_error(record::decode(&bytes, "lock")));
         let record = record.transpose()?;
         let locked = locked.transpose()?;
-        Ok(ReadItem {
+        Ok(ItemReadResult {
             version: record.as_ref().map_or(0, |r| r.version),
             bytes: record.as_ref().map_or(0, |r| r.bytes as usize),
             item: record.map(|r| r.item),
@@ -344,15 +349,15 @@ impl Partition {
     }
 }
 
-impl Inner {
-    pub(crate) fn state(&self) -> Arc<State> {
+impl PartitionInner {
+    pub(crate) fn state(&self) -> Arc<VisiblePartitionState> {
         let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(&state)
     }
 
-    pub(crate) fn set_state(&self, described: Arc<Described>, head: Head) {
+    pub(crate) fn set_state(&self, described: Arc<PartitionMetadata>, head: AppliedMetadata) {
         let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
-        *state = Arc::new(State { described, head });
+        *state = Arc::new(VisiblePartitionState { described, head });
     }
 
     /// Takes the lock that serializes write batches.
@@ -368,12 +373,12 @@ impl Inner {
     }
 
     /// The partition's state, or an error if it cannot serve reads.
-    pub(crate) fn serving(&self) -> Result<Arc<State>, StoreError> {
+    pub(crate) fn serving(&self) -> Result<Arc<VisiblePartitionState>, StoreError> {
         self.check_poison()?;
         let state = self.state();
         match state.head.status {
-            Status::Serving => Ok(state),
-            Status::Loading | Status::Removing => Err(StoreError::Loading),
+            PartitionStatus::Serving => Ok(state),
+            PartitionStatus::Loading | PartitionStatus::Removing => Err(StoreError::Loading),
         }
     }
 
@@ -397,7 +402,11 @@ impl Inner {
     }
 
     /// Encodes a primary key, and checks that it is in this partition's hash range.
-    pub(crate) fn own_key(&self, state: &State, key: &Item) -> Result<ItemKey, ReadError> {
+    pub(crate) fn own_key(
+        &self,
+        state: &VisiblePartitionState,
+        key: &Item,
+    ) -> Result<ItemKey, ReadError> {
         let spec = state.spec();
         let key = spec.item_key(key).ok_or(ReadError::WrongPartition)?;
         if spec.range.contains(key.position()) {
@@ -409,10 +418,10 @@ impl Inner {
 
     pub(crate) fn collection_bytes(
         &self,
-        state: &State,
+        state: &VisiblePartitionState,
         collection: &[u8],
     ) -> Result<u64, StoreError> {
-        let row = layout::row(state.spec().table, Space::Collections, collection);
+        let row = key_layout::row(state.spec().table, RowKind::Collections, collection);
         let Some(bytes) = self.found(self.shared.rows.get(row))? else {
             return Ok(0);
         };

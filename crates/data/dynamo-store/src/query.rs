@@ -9,10 +9,10 @@ use quorate_dynamo_lang::{
 use serde::{Deserialize, Serialize};
 
 use crate::error::ReadError;
-use crate::layout;
-use crate::page::{self, IndexRef, Page, Reader, Wanted};
+use crate::key_layout;
 use crate::partition::Partition;
-use crate::spec::{PartitionSpec, position_of};
+use crate::partition_spec::{PartitionSpec, position_of};
+use crate::result_page::{self, IndexRef, PageReadOptions, ResultPage, ResultPageReader};
 
 /// The parameters for reading one page of a DynamoDB `Query` from a partition.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -26,7 +26,7 @@ pub struct QueryPlan {
     /// The exclusive start key: the previous page's `last`.
     pub start: Option<Item>,
     /// The query's page limits, filter and projection.
-    pub wanted: Wanted,
+    pub wanted: PageReadOptions,
 }
 
 impl Partition {
@@ -34,13 +34,13 @@ impl Partition {
     ///
     /// # Errors
     /// When the plan does not fit the schema, the hash key belongs to another partition, or the store failed.
-    pub fn query(&self, plan: &QueryPlan) -> Result<Page, ReadError> {
+    pub fn query(&self, plan: &QueryPlan) -> Result<ResultPage, ReadError> {
         let inner = &self.inner;
         let state = inner.serving()?;
         let spec = state.spec();
         let mut rows = rows_of(spec, plan)?;
         if let Some(start) = &plan.start {
-            let start = page::start_row(spec, plan.index, start)?;
+            let start = result_page::start_row(spec, plan.index, start)?;
             if !rows.contains(&start) {
                 return Err(ValidationError::new(
                     "The provided starting key is outside query boundaries based on provided conditions",
@@ -55,10 +55,10 @@ impl Partition {
             }
         }
         if rows.start >= rows.end {
-            return Ok(Page::default());
+            return Ok(ResultPage::default());
         }
         let db_snapshot = inner.shared.db.snapshot();
-        let reader = Reader {
+        let reader = ResultPageReader {
             inner,
             state: &state,
             db_snapshot: &db_snapshot,
@@ -76,14 +76,17 @@ impl Partition {
         let state = self.inner.state();
         let spec = state.spec();
         let rows = rows_of(spec, plan).ok()?;
-        let space = page::space_of(spec, plan.index).ok()?;
-        position_of(rows.start.get(layout::space(spec.table, space).len()..)?)
+        let space = result_page::space_of(spec, plan.index).ok()?;
+        position_of(
+            rows.start
+                .get(key_layout::space(spec.table, space).len()..)?,
+        )
     }
 }
 
 /// The range of row keys that satisfies the key condition.
 fn rows_of(spec: &PartitionSpec, plan: &QueryPlan) -> Result<Range<Vec<u8>>, ReadError> {
-    let space = page::space_of(spec, plan.index)?;
+    let space = result_page::space_of(spec, plan.index)?;
     let condition = &plan.condition;
     let mut hash = Vec::new();
     if condition.hash.len() != spec.schema.hash.len() {
@@ -96,7 +99,7 @@ fn rows_of(spec: &PartitionSpec, plan: &QueryPlan) -> Result<Range<Vec<u8>>, Rea
     if !spec.range.contains(position) {
         return Err(ReadError::WrongPartition);
     }
-    let mut prefix = layout::row(spec.table, space, &position.to_be_bytes());
+    let mut prefix = key_layout::row(spec.table, space, &position.to_be_bytes());
     prefix.extend_from_slice(&hash);
     let ranges = match plan.index {
         IndexRef::Table => spec.schema.range.as_slice(),
@@ -110,7 +113,7 @@ fn rows_of(spec: &PartitionSpec, plan: &QueryPlan) -> Result<Range<Vec<u8>>, Rea
         encode_checked(kind, value, &mut prefix)?;
     }
     match &condition.range {
-        None => Ok(prefix.clone()..layout::after(&prefix)),
+        None => Ok(prefix.clone()..key_layout::after(&prefix)),
         Some((_, sort)) => {
             let kind = kinds.next().ok_or_else(mismatch)?;
             Ok(sorted(prefix, kind, sort)?)
@@ -127,8 +130,8 @@ fn sorted(
         let mut row = prefix.clone();
         encode_checked(kind, value, &mut row).map(|()| row)
     };
-    let behind = |value: &AttributeValue| at(value).map(|row| layout::after(&row));
-    let end = layout::after(&prefix);
+    let behind = |value: &AttributeValue| at(value).map(|row| key_layout::after(&row));
+    let end = key_layout::after(&prefix);
     Ok(match sort {
         SortCondition::Eq(value) => at(value)?..behind(value)?,
         SortCondition::Lt(value) => prefix.clone()..at(value)?,
@@ -143,7 +146,7 @@ fn sorted(
                 _ => return Err(mismatch()),
             };
             let row = [prefix.as_slice(), &encode_prefix(start)].concat();
-            let behind = layout::after(&row);
+            let behind = key_layout::after(&row);
             row..behind
         }
     })

@@ -3,26 +3,26 @@
 use quorate_journal::encrypted::Snapshot;
 
 use crate::error::StoreError;
-use crate::layout::{self, Space};
-use crate::partition::Shared;
-use crate::spec::{HashRange, PartitionId, PartitionSpec, position_of};
+use crate::key_layout::{self, RowKind};
+use crate::partition::SharedDatabase;
+use crate::partition_spec::{HashRange, PartitionId, PartitionSpec, position_of};
 
 /// Rows that are removed or written in one batch.
 const BATCH_ROWS: usize = 4_096;
 
 /// The key ranges that hold a hash range's rows, except for the TTL index.
 pub(crate) fn bounds(spec: &PartitionSpec, range: HashRange) -> Vec<(Vec<u8>, Vec<u8>)> {
-    let local = spec.local_indexes.iter().map(|i| Space::Local(i.id));
-    Space::BY_POSITION
+    let local = spec.local_indexes.iter().map(|i| RowKind::Local(i.id));
+    RowKind::BY_POSITION
         .into_iter()
         .chain(local)
-        .map(|space| layout::positions(spec.table, space, range))
+        .map(|space| key_layout::positions(spec.table, space, range))
         .collect()
 }
 
 /// Calls `each` with every row of the range, from one snapshot. The TTL index is ordered by time, so all of it is scanned.
 pub(crate) fn for_each(
-    shared: &Shared,
+    shared: &SharedDatabase,
     db_snapshot: &Snapshot,
     spec: &PartitionSpec,
     range: HashRange,
@@ -34,7 +34,7 @@ pub(crate) fn for_each(
             each(&key, &value)?;
         }
     }
-    let prefix = layout::space(spec.table, Space::Expiry);
+    let prefix = key_layout::space(spec.table, RowKind::Expiry);
     for row in db_snapshot.prefix(&shared.rows, &prefix) {
         let (key, value) = row.into_inner()?;
         let position = position_of(&key[(prefix.len() + 8).min(key.len())..]);
@@ -47,7 +47,7 @@ pub(crate) fn for_each(
 
 /// Deletes all of a table's rows in this hash range from the node's store, in batches.
 pub(crate) fn remove_range(
-    shared: &Shared,
+    shared: &SharedDatabase,
     spec: &PartitionSpec,
     range: HashRange,
 ) -> Result<(), StoreError> {
@@ -65,7 +65,7 @@ pub(crate) fn remove_range(
 }
 
 /// Removes the partition's metadata rows, except for the two that hold its specification and its status.
-pub(crate) fn remove_own(shared: &Shared, id: PartitionId) -> Result<(), StoreError> {
+pub(crate) fn remove_own(shared: &SharedDatabase, id: PartitionId) -> Result<(), StoreError> {
     let mut batch = shared.db.batch();
     for prefix in own_prefixes(id) {
         for row in shared.rows.prefix(prefix) {
@@ -81,26 +81,26 @@ pub(crate) fn remove_own(shared: &Shared, id: PartitionId) -> Result<(), StoreEr
 
 pub(crate) fn own_prefixes(id: PartitionId) -> [Vec<u8>; 7] {
     [
-        layout::outbox(id),
-        layout::sources(id),
-        layout::transactions(id),
-        layout::change_log_row(id),
-        layout::changes(id),
-        layout::sharing_row(id),
-        layout::queue(id),
+        key_layout::outbox(id),
+        key_layout::sources(id),
+        key_layout::transactions(id),
+        key_layout::change_log_row(id),
+        key_layout::changes(id),
+        key_layout::sharing_row(id),
+        key_layout::queue(id),
     ]
 }
 
 /// Removes a partition: its rows, and last the record of its existence.
 pub(crate) fn remove_partition(
-    shared: &Shared,
+    shared: &SharedDatabase,
     id: PartitionId,
     spec: &PartitionSpec,
 ) -> Result<(), StoreError> {
     remove_range(shared, spec, spec.range)?;
     remove_own(shared, id)?;
     let mut batch = shared.db.batch();
-    batch.remove(&shared.rows, layout::spec_row(id));
-    batch.remove(&shared.rows, layout::head_row(id));
+    batch.remove(&shared.rows, key_layout::spec_row(id));
+    batch.remove(&shared.rows, key_layout::head_row(id));
     Ok(batch.commit()?)
 }

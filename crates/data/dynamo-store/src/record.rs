@@ -11,7 +11,7 @@ const FORMAT: u8 = 1;
 
 /// A DynamoDB item as its partition stores it, with its version and size.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Record {
+pub(crate) struct StoredItem {
     /// The item's version, which grows with each write. The upper 48 bits are the writer's clock in milliseconds.
     pub(crate) version: u64,
     /// The item's size by DynamoDB's rules.
@@ -21,7 +21,7 @@ pub(crate) struct Record {
 }
 
 #[derive(Serialize)]
-struct RecordRef<'a> {
+struct StoredItemRef<'a> {
     version: u64,
     bytes: u32,
     item: &'a Item,
@@ -30,7 +30,7 @@ struct RecordRef<'a> {
 /// A stored item's bytes.
 pub(crate) fn encode_record(version: u64, bytes: usize, item: &Item) -> Vec<u8> {
     let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
-    encode(&RecordRef {
+    encode(&StoredItemRef {
         version,
         bytes,
         item,
@@ -55,7 +55,7 @@ pub(crate) fn decode<T: DeserializeOwned>(
     }
 }
 
-pub(crate) fn decode_record(bytes: &[u8]) -> Result<Record, StoreError> {
+pub(crate) fn decode_record(bytes: &[u8]) -> Result<StoredItem, StoreError> {
     decode(bytes, "item")
 }
 

@@ -4,10 +4,10 @@ use quorate_dynamo_lang::Item;
 use serde::{Deserialize, Serialize};
 
 use crate::error::ReadError;
-use crate::layout;
-use crate::page::{self, IndexRef, Page, Reader, Wanted};
+use crate::key_layout;
 use crate::partition::Partition;
-use crate::spec::HashRange;
+use crate::partition_spec::HashRange;
+use crate::result_page::{self, IndexRef, PageReadOptions, ResultPage, ResultPageReader};
 
 /// A scan of one page.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -19,7 +19,7 @@ pub struct ScanPlan {
     /// The exclusive start key: the previous page's `last`. It may lie before the range.
     pub start: Option<Item>,
     /// The scan's limits, filter and projection.
-    pub wanted: Wanted,
+    pub wanted: PageReadOptions,
 }
 
 impl Partition {
@@ -28,7 +28,7 @@ impl Partition {
     ///
     /// # Errors
     /// When the start key does not fit the schema, or the store failed.
-    pub fn scan(&self, plan: &ScanPlan) -> Result<Page, ReadError> {
+    pub fn scan(&self, plan: &ScanPlan) -> Result<ResultPage, ReadError> {
         let inner = &self.inner;
         let state = inner.serving()?;
         let spec = state.spec();
@@ -36,18 +36,18 @@ impl Partition {
             first: plan.range.first.max(spec.range.first),
             last: plan.range.last.min(spec.range.last),
         };
-        let space = page::space_of(spec, plan.index)?;
-        let (mut from, to) = layout::positions(spec.table, space, range);
+        let space = result_page::space_of(spec, plan.index)?;
+        let (mut from, to) = key_layout::positions(spec.table, space, range);
         if let Some(start) = &plan.start {
-            let mut behind = page::start_row(spec, plan.index, start)?;
+            let mut behind = result_page::start_row(spec, plan.index, start)?;
             behind.push(0);
             from = from.max(behind);
         }
         if range.first > range.last || from >= to {
-            return Ok(Page::default());
+            return Ok(ResultPage::default());
         }
         let db_snapshot = inner.shared.db.snapshot();
-        let reader = Reader {
+        let reader = ResultPageReader {
             inner,
             state: &state,
             db_snapshot: &db_snapshot,

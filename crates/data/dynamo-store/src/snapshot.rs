@@ -19,12 +19,15 @@ use quorate_journal::encrypted::Snapshot;
 use crate::bytes::Bytes;
 use crate::changes::ChangeLog;
 use crate::error::StoreError;
-use crate::layout::{self, Space};
-use crate::partition::{Described, Head, Inner, Partition, State, Status};
+use crate::global_table::GlobalReplicationState;
+use crate::key_layout::{self, RowKind};
+use crate::partition::{
+    AppliedMetadata, Partition, PartitionInner, PartitionMetadata, PartitionStatus,
+    VisiblePartitionState,
+};
+use crate::partition_spec::{PartitionSpec, position_of};
 use crate::range_rows;
 use crate::record;
-use crate::sharing::Sharing;
-use crate::spec::{PartitionSpec, position_of};
 
 const MAGIC: [u8; 4] = *b"QDPS";
 const VERSION: u8 = 1;
@@ -48,7 +51,7 @@ impl Partition {
             let _one = inner.applying();
             (inner.serving()?, inner.shared.db.snapshot())
         };
-        let mut out = Sink {
+        let mut out = SnapshotFrameWriter {
             to,
             sum: Xxh3Default::new(),
             frame: Vec::with_capacity(FRAME_BYTES),
@@ -80,14 +83,18 @@ impl Partition {
         let inner = &self.inner;
         let _one = inner.applying();
         inner.check_poison()?;
-        let mut source = Source {
+        let mut source = SnapshotFrameReader {
             from,
             sum: Xxh3Default::new(),
         };
         let (described, mut head) = source.begin()?;
-        inner.check_place(&described.spec)?;
+        inner.check_no_overlap(&described.spec)?;
         let old = inner.state();
-        inner.note(&described, &Head::empty(Status::Loading), true)?;
+        inner.note(
+            &described,
+            &AppliedMetadata::empty(PartitionStatus::Loading),
+            true,
+        )?;
         for spec in [old.spec(), &described.spec] {
             range_rows::remove_range(&inner.shared, spec, spec.range)?;
         }
@@ -97,18 +104,18 @@ impl Partition {
         }
         source.end()?;
         head.log = ChangeLog::load(&inner.shared, inner.id)?;
-        head.sharing = Sharing::load(&inner.shared, inner.id)?;
-        head.status = Status::Serving;
+        head.sharing = GlobalReplicationState::load(&inner.shared, inner.id)?;
+        head.status = PartitionStatus::Serving;
         head.mark = Some(Bytes(mark.to_vec()));
         Ok(inner.note(&described, &head, true)?)
     }
 }
 
 fn write_rows(
-    inner: &Inner,
-    state: &State,
+    inner: &PartitionInner,
+    state: &VisiblePartitionState,
     db_snapshot: &Snapshot,
-    out: &mut Sink<'_>,
+    out: &mut SnapshotFrameWriter<'_>,
 ) -> Result<(), StoreError> {
     for prefix in range_rows::own_prefixes(inner.id) {
         for row in db_snapshot.prefix(&inner.shared.rows, prefix) {
@@ -127,13 +134,13 @@ fn write_rows(
 }
 
 /// Writes frames and checksums all bytes.
-struct Sink<'a> {
+struct SnapshotFrameWriter<'a> {
     to: &'a mut dyn Write,
     sum: Xxh3Default,
     frame: Vec<u8>,
 }
 
-impl Sink<'_> {
+impl SnapshotFrameWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.sum.update(bytes);
         self.to.write_all(bytes)
@@ -166,12 +173,12 @@ impl Sink<'_> {
 }
 
 /// Reads frames and checksums all bytes.
-struct Source<'a> {
+struct SnapshotFrameReader<'a> {
     from: &'a mut dyn Read,
     sum: Xxh3Default,
 }
 
-impl Source<'_> {
+impl SnapshotFrameReader<'_> {
     fn read(&mut self, length: usize) -> Result<Vec<u8>, StoreError> {
         let mut bytes = vec![0; length];
         self.from.read_exact(&mut bytes)?;
@@ -179,7 +186,7 @@ impl Source<'_> {
         Ok(bytes)
     }
 
-    fn begin(&mut self) -> Result<(Described, Head), StoreError> {
+    fn begin(&mut self) -> Result<(PartitionMetadata, AppliedMetadata), StoreError> {
         if !matches!(
             self.read(5)?.strip_prefix(&MAGIC),
             Some([VERSION..=VERSION_SHARED])
@@ -224,18 +231,22 @@ fn part<'a>(frame: &mut &'a [u8]) -> Result<&'a [u8], StoreError> {
     Ok(part)
 }
 
-impl Inner {
+impl PartitionInner {
     /// Stores the partition's metadata, and publishes it to readers.
     pub(crate) fn note(
         &self,
-        described: &Described,
-        head: &Head,
+        described: &PartitionMetadata,
+        head: &AppliedMetadata,
         synced: bool,
     ) -> Result<(), StoreError> {
         let mut batch = self.shared.db.batch();
         let rows = &self.shared.rows;
-        batch.insert(rows, layout::spec_row(self.id), record::encode(described));
-        batch.insert(rows, layout::head_row(self.id), record::encode(head));
+        batch.insert(
+            rows,
+            key_layout::spec_row(self.id),
+            record::encode(described),
+        );
+        batch.insert(rows, key_layout::head_row(self.id), record::encode(head));
         let written = batch.commit().and_then(|()| match synced {
             true => self.shared.db.sync(),
             false => Ok(()),
@@ -246,7 +257,7 @@ impl Inner {
     }
 
     /// Checks that the snapshot's range overlaps no other partition.
-    fn check_place(&self, spec: &PartitionSpec) -> Result<(), StoreError> {
+    fn check_no_overlap(&self, spec: &PartitionSpec) -> Result<(), StoreError> {
         let Some(registry) = self.registry.upgrade() else {
             return Ok(());
         };
@@ -283,11 +294,11 @@ impl Inner {
         {
             return true;
         }
-        let local = spec.local_indexes.iter().map(|i| Space::Local(i.id));
-        let spaces = Space::BY_POSITION;
+        let local = spec.local_indexes.iter().map(|i| RowKind::Local(i.id));
+        let spaces = RowKind::BY_POSITION;
         let plain = spaces.into_iter().chain(local).map(|space| (space, 0));
-        plain.chain([(Space::Expiry, 8)]).any(|(space, skip)| {
-            row.strip_prefix(layout::space(spec.table, space).as_slice())
+        plain.chain([(RowKind::Expiry, 8)]).any(|(space, skip)| {
+            row.strip_prefix(key_layout::space(spec.table, space).as_slice())
                 .and_then(|key| position_of(key.get(skip..)?))
                 .is_some_and(|position| spec.range.contains(position))
         })

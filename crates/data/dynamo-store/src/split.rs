@@ -3,17 +3,17 @@
 //! Items are keyed by table and position, so none moves. Queued GSI updates and prepared transactions go to the half that owns
 //! their items. Both halves get a GSI's deduplication state.
 
-use quorate_journal::encrypted::Guard;
+use quorate_journal::encrypted::EncryptedRow;
 
 use crate::bytes::Bytes;
-use crate::effect::{OutboxEntry, Outcome, TxnRecord};
 use crate::error::StoreError;
-use crate::layout::{self, Space};
-use crate::partition::{Described, Head, Partition, Status};
+use crate::key_layout::{self, RowKind};
+use crate::log_effect::{ApplyOutcome, GsiOutboxEntry, TxnRecord};
+use crate::partition::{AppliedMetadata, Partition, PartitionMetadata, PartitionStatus};
+use crate::partition_spec::{GsiSenderId, HashRange, PartitionId, position_of};
 use crate::record;
-use crate::spec::{HashRange, PartitionId, SourceId, position_of};
 use crate::transaction::txn_of;
-use crate::work::Work;
+use crate::write_batch::StagedWriteBatch;
 
 /// The point at which to split a partition into halves of about the same size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,10 +36,10 @@ impl Partition {
         let state = self.inner.serving()?;
         let spec = state.spec();
         let db_snapshot = self.inner.shared.db.snapshot();
-        let (from, to) = layout::positions(spec.table, Space::Items, spec.range);
-        let prefix = layout::space(spec.table, Space::Items).len();
+        let (from, to) = key_layout::positions(spec.table, RowKind::Items, spec.range);
+        let prefix = key_layout::space(spec.table, RowKind::Items).len();
         let rows = || db_snapshot.range(&self.inner.shared.rows, from.clone()..to.clone());
-        let read = |row: Guard<'_>| -> Result<(u64, u64), StoreError> {
+        let read = |row: EncryptedRow<'_>| -> Result<(u64, u64), StoreError> {
             let (key, value) = row.into_inner()?;
             let position = position_of(key.get(prefix..).unwrap_or_default());
             let record = record::decode_record(&value)?;
@@ -83,7 +83,7 @@ impl Partition {
             first: at,
             last: spec.range.last,
         };
-        let (from, to) = layout::positions(spec.table, Space::Items, upper);
+        let (from, to) = key_layout::positions(spec.table, RowKind::Items, upper);
         let mut right_items = 0_u64;
         let mut right_bytes = 0_u64;
         for row in db_snapshot.range(&self.inner.shared.rows, from..to) {
@@ -100,23 +100,23 @@ impl Partition {
     }
 }
 
-impl Work<'_> {
+impl StagedWriteBatch<'_> {
     pub(crate) fn apply_split(
         &mut self,
         at: u64,
         right: PartitionId,
         right_items: u64,
         right_bytes: u64,
-    ) -> Result<Outcome, StoreError> {
+    ) -> Result<ApplyOutcome, StoreError> {
         let range = self.spec().range;
         if at <= range.first || at > range.last || right == self.inner.id {
-            return Ok(Outcome::Refused);
+            return Ok(ApplyOutcome::Refused);
         }
-        if self.get(&layout::spec_row(right))?.is_some() {
+        if self.get(&key_layout::spec_row(right))?.is_some() {
             // The split's new partition exists already. Ids are never reused, so this store disagrees with the Raft log.
             return Err(StoreError::Exists);
         }
-        let mut left = Described::clone(&self.described);
+        let mut left = PartitionMetadata::clone(&self.described);
         left.generation += 1;
         left.spec.range.last = at - 1;
         let mut born = left.clone();
@@ -124,11 +124,11 @@ impl Work<'_> {
             first: at,
             last: range.last,
         };
-        born.fences.push(SourceId {
+        born.fences.push(GsiSenderId {
             partition: self.inner.id,
             generation: left.generation,
         });
-        let mut head = Head::empty(Status::Serving);
+        let mut head = AppliedMetadata::empty(PartitionStatus::Serving);
         head.outbox_next = self.head.outbox_next;
         head.items = right_items.min(self.head.items);
         head.bytes = right_bytes.min(self.head.bytes);
@@ -139,28 +139,28 @@ impl Work<'_> {
         head.log = self.split_changes(right);
         self.move_outbox(at, right, &mut head)?;
         self.move_transactions(at, right, &mut head)?;
-        for (row, value) in self.prefix(&layout::sources(self.inner.id))? {
+        for (row, value) in self.prefix(&key_layout::sources(self.inner.id))? {
             let source = row.last_chunk().ok_or(StoreError::Damaged("source"))?;
             let source = PartitionId(u64::from_be_bytes(*source));
-            self.put(layout::source_row(right, source), value);
+            self.put(key_layout::source_row(right, source), value);
         }
         self.born.push((right, born, head));
-        Ok(Outcome::Applied)
+        Ok(ApplyOutcome::Applied)
     }
 
     fn move_outbox(
         &mut self,
         at: u64,
         right: PartitionId,
-        head: &mut Head,
+        head: &mut AppliedMetadata,
     ) -> Result<(), StoreError> {
-        for (row, value) in self.prefix(&layout::outbox(self.inner.id))? {
-            let entry: OutboxEntry = record::decode(&value, "outbox entry")?;
+        for (row, value) in self.prefix(&key_layout::outbox(self.inner.id))? {
+            let entry: GsiOutboxEntry = record::decode(&value, "outbox entry")?;
             if entry.base_position >= at {
                 self.remove(row);
                 self.head.outbox_len = self.head.outbox_len.saturating_sub(1);
                 head.outbox_len += 1;
-                self.put(layout::outbox_row(right, entry.sequence), value);
+                self.put(key_layout::outbox_row(right, entry.sequence), value);
             }
         }
         Ok(())
@@ -170,10 +170,10 @@ impl Work<'_> {
         &mut self,
         at: u64,
         right: PartitionId,
-        head: &mut Head,
+        head: &mut AppliedMetadata,
     ) -> Result<(), StoreError> {
         let upper = |key: &Bytes| position_of(&key.0).is_some_and(|position| position >= at);
-        for (row, value) in self.prefix(&layout::transactions(self.inner.id))? {
+        for (row, value) in self.prefix(&key_layout::transactions(self.inner.id))? {
             let txn = txn_of(&row)?;
             let mut lower: TxnRecord = record::decode(&value, "transaction")?;
             let mut moved = lower.clone();
@@ -187,7 +187,7 @@ impl Work<'_> {
             let count = moved.keys.len() as u64;
             self.head.locks = self.head.locks.saturating_sub(count);
             head.locks += count;
-            self.put_value(layout::transaction_row(right, txn), &moved);
+            self.put_value(key_layout::transaction_row(right, txn), &moved);
             if lower.keys.is_empty() {
                 self.remove(row);
             } else {

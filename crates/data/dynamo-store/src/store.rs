@@ -1,7 +1,7 @@
 //! All partitions' replicas on one node, in one fjall database.
 //!
 //! Owns which partitions there are. Batches are not synced when they are applied: the replicated log is the truth, and after a
-//! crash it is applied again from each partition's applied position. The log must be kept up to the last [`Store::flush`].
+//! crash it is applied again from each partition's applied position. The log must be kept up to the last [`PartitionStore::flush`].
 //!
 //! Invariant: no two partitions of one table have a hash position in common.
 
@@ -16,23 +16,25 @@ use quorate_journal::encrypted::Database;
 
 use crate::changes::ChangeLog;
 use crate::error::StoreError;
-use crate::layout;
-use crate::limits::Limits;
-use crate::partition::{Described, Head, Partition, Shared, Status};
+use crate::global_table::GlobalReplicationState;
+use crate::key_layout;
+use crate::limits::StoreLimits;
+use crate::partition::{
+    AppliedMetadata, Partition, PartitionMetadata, PartitionStatus, SharedDatabase,
+};
+use crate::partition_spec::{PartitionId, PartitionSpec};
 use crate::range_rows;
 use crate::record;
-use crate::sharing::Sharing;
-use crate::spec::{PartitionId, PartitionSpec};
 
 /// The DynamoDB partitions that are open in this node's store, by id.
 #[derive(Default)]
-pub(crate) struct Registry {
+pub(crate) struct OpenPartitions {
     partitions: Mutex<BTreeMap<PartitionId, Partition>>,
     /// Held while a partition is created, so that two partitions cannot claim the same hash range.
     creating: Mutex<()>,
 }
 
-impl Registry {
+impl OpenPartitions {
     pub(crate) fn partitions(&self) -> MutexGuard<'_, BTreeMap<PartitionId, Partition>> {
         self.partitions
             .lock()
@@ -41,11 +43,11 @@ impl Registry {
 
     /// Registers a partition as open in this node's store, and returns it. A partition that is already open is returned unchanged.
     pub(crate) fn add(
-        self: &Arc<Registry>,
-        shared: &Shared,
+        self: &Arc<OpenPartitions>,
+        shared: &SharedDatabase,
         id: PartitionId,
-        described: Described,
-        head: Head,
+        described: PartitionMetadata,
+        head: AppliedMetadata,
     ) -> Partition {
         let registry = Arc::downgrade(self);
         let open = || Partition::assemble(id, shared, registry, Arc::new(described), head);
@@ -55,38 +57,42 @@ impl Registry {
 
 /// The store of one node. Cheap to clone.
 #[derive(Clone)]
-pub struct Store {
-    pub(crate) shared: Shared,
-    pub(crate) registry: Arc<Registry>,
+pub struct PartitionStore {
+    pub(crate) shared: SharedDatabase,
+    pub(crate) registry: Arc<OpenPartitions>,
 }
 
-impl std::fmt::Debug for Store {
+impl std::fmt::Debug for PartitionStore {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_tuple("Store").field(&self.partitions()).finish()
     }
 }
 
-impl Store {
+impl PartitionStore {
     /// Opens a store that only this process can read, for tests. `folder` is made when it is not there.
     ///
     /// # Errors
     /// When the database cannot be opened, or holds what this build does not read.
-    pub fn open(folder: &Path) -> Result<Store, StoreError> {
-        Store::open_with(folder, &Cipher::ephemeral(), Limits::default())
+    pub fn open(folder: &Path) -> Result<PartitionStore, StoreError> {
+        PartitionStore::open_with(folder, &Cipher::ephemeral(), StoreLimits::default())
     }
 
     /// Opens the node's item store as `open` does, with this encryption key and these limits.
     ///
     /// # Errors
     /// As `open`.
-    pub fn open_with(folder: &Path, cipher: &Cipher, limits: Limits) -> Result<Store, StoreError> {
+    pub fn open_with(
+        folder: &Path,
+        cipher: &Cipher,
+        limits: StoreLimits,
+    ) -> Result<PartitionStore, StoreError> {
         // Journal writes wait in memory for a flush: the Raft log replays whatever a crash loses.
         let db = Database::open(folder, cipher, |builder| {
             builder.manual_journal_persist(true)
         })?;
         let rows = db.keyspace("rows", KeyspaceCreateOptions::default)?;
-        let store = Store {
-            shared: Shared {
+        let store = PartitionStore {
+            shared: SharedDatabase {
                 db,
                 rows,
                 limits,
@@ -100,18 +106,18 @@ impl Store {
 
     fn load(&self) -> Result<(), StoreError> {
         let mut ids = Vec::new();
-        for row in self.shared.rows.prefix(layout::partitions()) {
-            ids.extend(layout::is_spec_row(&row.key()?));
+        for row in self.shared.rows.prefix(key_layout::partitions()) {
+            ids.extend(key_layout::is_spec_row(&row.key()?));
         }
         for id in ids {
             let read = |row: Vec<u8>| self.shared.rows.get(row);
-            let spec = read(layout::spec_row(id))?.ok_or(StoreError::Damaged("partition"))?;
-            let head = read(layout::head_row(id))?.ok_or(StoreError::Damaged("head"))?;
-            let described: Described = record::decode(&spec, "partition")?;
-            let mut head: Head = record::decode(&head, "head")?;
+            let spec = read(key_layout::spec_row(id))?.ok_or(StoreError::Damaged("partition"))?;
+            let head = read(key_layout::head_row(id))?.ok_or(StoreError::Damaged("head"))?;
+            let described: PartitionMetadata = record::decode(&spec, "partition")?;
+            let mut head: AppliedMetadata = record::decode(&head, "head")?;
             head.log = ChangeLog::load(&self.shared, id)?;
-            head.sharing = Sharing::load(&self.shared, id)?;
-            if head.status == Status::Removing {
+            head.sharing = GlobalReplicationState::load(&self.shared, id)?;
+            if head.status == PartitionStatus::Removing {
                 range_rows::remove_partition(&self.shared, id, &described.spec)?;
                 continue;
             }
@@ -133,14 +139,14 @@ impl Store {
     /// # Errors
     /// When a partition with this id exists, or one of the same table overlaps the range.
     pub fn create(&self, id: PartitionId, spec: PartitionSpec) -> Result<Partition, StoreError> {
-        self.create_as(id, spec, Status::Serving)
+        self.create_as(id, spec, PartitionStatus::Serving)
     }
 
     pub(crate) fn create_as(
         &self,
         id: PartitionId,
         spec: PartitionSpec,
-        status: Status,
+        status: PartitionStatus,
     ) -> Result<Partition, StoreError> {
         let creating = &self.registry.creating;
         let _one = creating.lock().unwrap_or_else(PoisonError::into_inner);
@@ -159,17 +165,17 @@ impl Store {
         }
         // Rows that an older replica left behind must not reappear.
         range_rows::remove_range(&self.shared, &spec, spec.range)?;
-        let described = Described {
+        let described = PartitionMetadata {
             spec,
             revision: 0,
             generation: 0,
             fences: Vec::new(),
         };
-        let head = Head::empty(status);
+        let head = AppliedMetadata::empty(status);
         let mut batch = self.shared.db.batch();
         let rows = &self.shared.rows;
-        batch.insert(rows, layout::spec_row(id), record::encode(&described));
-        batch.insert(rows, layout::head_row(id), record::encode(&head));
+        batch.insert(rows, key_layout::spec_row(id), record::encode(&described));
+        batch.insert(rows, key_layout::head_row(id), record::encode(&head));
         batch.commit()?;
         Ok(self.registry.add(&self.shared, id, described, head))
     }
@@ -185,9 +191,9 @@ impl Store {
         let inner = &partition.inner;
         let _one = inner.applying();
         let state = inner.state();
-        let head = Head::empty(Status::Removing);
+        let head = AppliedMetadata::empty(PartitionStatus::Removing);
         inner.set_state(Arc::clone(&state.described), head.clone());
-        let row = layout::head_row(id);
+        let row = key_layout::head_row(id);
         self.shared.rows.insert(row, record::encode(&head))?;
         range_rows::remove_partition(&self.shared, id, state.spec())
     }
@@ -200,7 +206,7 @@ impl Store {
         Ok(self.shared.db.sync()?)
     }
 
-    /// Whether deleted rows take so much space or time that [`Store::drop_dead_rows`] is worth its cost.
+    /// Whether deleted rows take so much space or time that [`PartitionStore::drop_dead_rows`] is worth its cost.
     #[must_use]
     pub fn has_much_waste(&self) -> bool {
         self.shared.has_much_waste()

@@ -5,21 +5,21 @@
 //! Invariant: while a transaction is prepared its items do not change, so what was evaluated stays true.
 
 use crate::bytes::Bytes;
-use crate::effect::{Effect, Outcome, PrepareEffect, TxnRecord};
 use crate::error::{StoreError, WriteError};
-use crate::evaluate::{Basis, Evaluation, OneWrite};
+use crate::global_table::PaxosLineage;
+use crate::key_layout::{self, RowKind};
 use crate::latch::Latch;
-use crate::layout::{self, Space};
+use crate::log_effect::{ApplyOutcome, PartitionEffect, PrepareEffect, TxnRecord};
 use crate::partition::Partition;
+use crate::partition_spec::{TxnId, position_of};
 use crate::record;
-use crate::sharing::Lineage;
-use crate::spec::{TxnId, position_of};
-use crate::work::Work;
 use crate::write::{WriteAnswer, WriteOp};
+use crate::write_batch::StagedWriteBatch;
+use crate::write_evaluation::{BaseItemImage, ItemWriteOutcome, WriteEvalContext};
 
 /// The result of evaluating a transaction's operations on one partition, in the prepare phase of two-phase commit.
 #[derive(Debug)]
-pub struct Prepared {
+pub struct PrepareOutcome {
     /// The Raft log entry to propose. The in-memory key latch may be released once it is applied, because the transaction's stored
     /// locks then hold.
     pub effect: Vec<u8>,
@@ -29,7 +29,7 @@ pub struct Prepared {
 
 /// A transaction that is prepared on this partition, and holds locks on its items until it commits or aborts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Lock {
+pub struct TransactionLock {
     /// The transaction's id.
     pub txn: TxnId,
     /// When the transaction was prepared on this partition, in Unix milliseconds.
@@ -50,15 +50,15 @@ impl Partition {
         txn: TxnId,
         ops: &[WriteOp],
         latch: &Latch,
-    ) -> Result<Prepared, Vec<Option<WriteError>>> {
+    ) -> Result<PrepareOutcome, Vec<Option<WriteError>>> {
         let state = self.inner.serving();
         let state = state.map_err(|error| vec![Some(WriteError::Store(error))])?;
-        let evaluation = Evaluation {
+        let evaluation = WriteEvalContext {
             inner: &self.inner,
             state: &state,
             now_ms,
             own: Some(txn),
-            basis: Basis::Stored,
+            basis: BaseItemImage::Stored,
         };
         let results: Vec<_> = ops.iter().map(|op| evaluation.run(op, latch)).collect();
         if results.iter().any(Result::is_err) {
@@ -70,22 +70,22 @@ impl Partition {
             keys: Vec::with_capacity(ops.len()),
         };
         let mut answers = Vec::with_capacity(ops.len());
-        for OneWrite { key, write, answer } in results.into_iter().flatten() {
+        for ItemWriteOutcome { key, write, answer } in results.into_iter().flatten() {
             record.keys.push(Bytes(key.0));
             record.writes.extend(write);
             answers.push(answer);
         }
-        let effect = Effect::Prepare(PrepareEffect { txn, record }).encode();
-        Ok(Prepared { effect, answers })
+        let effect = PartitionEffect::Prepare(PrepareEffect { txn, record }).encode();
+        Ok(PrepareOutcome { effect, answers })
     }
 
     /// Transactions that were prepared before `before_ms` and have not ended: whoever prepared them may be gone.
     ///
     /// # Errors
     /// When the store failed.
-    pub fn locks(&self, before_ms: u64) -> Result<Vec<Lock>, StoreError> {
+    pub fn locks(&self, before_ms: u64) -> Result<Vec<TransactionLock>, StoreError> {
         self.inner.serving()?;
-        let prefix = layout::transactions(self.inner.id);
+        let prefix = key_layout::transactions(self.inner.id);
         let mut locks = Vec::new();
         for row in self.inner.shared.rows.prefix(&prefix) {
             let (key, value) = self
@@ -95,7 +95,7 @@ impl Partition {
                 .inner
                 .poison_on_error(record::decode(&value, "transaction"))?;
             if record.at_ms < before_ms {
-                locks.push(Lock {
+                locks.push(TransactionLock {
                     txn: self.inner.poison_on_error(txn_of(&key))?,
                     at_ms: record.at_ms,
                     keys: record.keys.len(),
@@ -112,32 +112,35 @@ pub(crate) fn txn_of(row: &[u8]) -> Result<TxnId, StoreError> {
     Ok(TxnId(u128::from_be_bytes(*id)))
 }
 
-impl Work<'_> {
+impl StagedWriteBatch<'_> {
     fn lock_row(&self, key: &Bytes) -> Vec<u8> {
-        layout::row(self.spec().table, Space::Locks, &key.0)
+        key_layout::row(self.spec().table, RowKind::Locks, &key.0)
     }
 
-    pub(crate) fn apply_prepare(&mut self, prepare: PrepareEffect) -> Result<Outcome, StoreError> {
+    pub(crate) fn apply_prepare(
+        &mut self,
+        prepare: PrepareEffect,
+    ) -> Result<ApplyOutcome, StoreError> {
         let PrepareEffect { txn, record } = prepare;
         let range = self.spec().range;
         let inside = |key: &Bytes| position_of(&key.0).is_some_and(|p| range.contains(p));
         if !record.keys.iter().all(inside) {
-            return Ok(Outcome::WrongPartition);
+            return Ok(ApplyOutcome::WrongPartition);
         }
         let revision = self.described.revision;
         if record.writes.iter().any(|write| write.revision != revision) {
-            return Ok(Outcome::Stale);
+            return Ok(ApplyOutcome::Stale);
         }
-        let row = layout::transaction_row(self.inner.id, txn);
+        let row = key_layout::transaction_row(self.inner.id, txn);
         if self.get(&row)?.is_some() {
-            return Ok(Outcome::Ignored);
+            return Ok(ApplyOutcome::Ignored);
         }
         if !self.head.sharing.takes_writes() {
-            return Ok(Outcome::Refused);
+            return Ok(ApplyOutcome::Refused);
         }
         for key in &record.keys {
             if self.get(&self.lock_row(key))?.is_some() {
-                return Ok(Outcome::Refused);
+                return Ok(ApplyOutcome::Refused);
             }
         }
         for key in &record.keys {
@@ -145,35 +148,35 @@ impl Work<'_> {
         }
         self.head.locks += record.keys.len() as u64;
         self.put_value(row, &record);
-        Ok(Outcome::Applied)
+        Ok(ApplyOutcome::Applied)
     }
 
     pub(crate) fn apply_commit(
         &mut self,
         txn: TxnId,
         stamp_ms: Option<u64>,
-    ) -> Result<Outcome, StoreError> {
+    ) -> Result<ApplyOutcome, StoreError> {
         let Some(record) = self.unlock(txn)? else {
-            return Ok(Outcome::Ignored);
+            return Ok(ApplyOutcome::Ignored);
         };
         for write in record.writes {
-            self.stamp_own(&write, Lineage::default());
+            self.stamp_own(&write, PaxosLineage::default());
             self.note_change(&write, stamp_ms)?;
             self.write(write)?;
         }
-        Ok(Outcome::Applied)
+        Ok(ApplyOutcome::Applied)
     }
 
-    pub(crate) fn apply_abort(&mut self, txn: TxnId) -> Result<Outcome, StoreError> {
+    pub(crate) fn apply_abort(&mut self, txn: TxnId) -> Result<ApplyOutcome, StoreError> {
         Ok(match self.unlock(txn)? {
-            Some(_) => Outcome::Applied,
-            None => Outcome::Ignored,
+            Some(_) => ApplyOutcome::Applied,
+            None => ApplyOutcome::Ignored,
         })
     }
 
     /// Releases a transaction's locks, and returns its prepared writes.
     fn unlock(&mut self, txn: TxnId) -> Result<Option<TxnRecord>, StoreError> {
-        let row = layout::transaction_row(self.inner.id, txn);
+        let row = key_layout::transaction_row(self.inner.id, txn);
         let Some(bytes) = self.get(&row)? else {
             return Ok(None);
         };

@@ -2,14 +2,14 @@
 
 use quorate_dynamo_lang::Item;
 
-use crate::derive;
+use crate::derived_rows;
 use crate::error::StoreError;
-use crate::layout::{self, Space};
-use crate::page::{IndexRef, decode_key};
+use crate::key_layout::{self, RowKind};
 use crate::partition::Partition;
+use crate::partition_spec::position_of;
 use crate::record;
-use crate::spec::position_of;
-use crate::work::Work;
+use crate::result_page::{IndexRef, decode_key};
+use crate::write_batch::StagedWriteBatch;
 
 /// A TTL further in the past counts as a mistake, and the item is kept. AWS: "Time to Live", five years.
 const PAST_S_MAX: u64 = 5 * 365 * 86_400;
@@ -26,8 +26,8 @@ impl Partition {
         if spec.ttl_attribute.is_none() {
             return Ok(Vec::new());
         }
-        let from = layout::ttl_row(spec.table, now_s.saturating_sub(PAST_S_MAX), &[]);
-        let to = layout::ttl_row(spec.table, now_s, &[]);
+        let from = key_layout::ttl_row(spec.table, now_s.saturating_sub(PAST_S_MAX), &[]);
+        let to = key_layout::ttl_row(spec.table, now_s, &[]);
         let key_start = to.len();
         let mut keys = Vec::new();
         for row in self.inner.shared.rows.range(from..to) {
@@ -47,12 +47,12 @@ impl Partition {
     }
 }
 
-impl Work<'_> {
+impl StagedWriteBatch<'_> {
     /// Rebuilds the TTL index after the TTL attribute has changed.
     pub(crate) fn index_ttl(&mut self) -> Result<(), StoreError> {
         let table = self.spec().table;
         let range = self.spec().range;
-        let prefix = layout::space(table, Space::Expiry);
+        let prefix = key_layout::space(table, RowKind::Expiry);
         for (row, _) in self.prefix(&prefix)? {
             let position = position_of(row.get(prefix.len() + 8..).unwrap_or_default());
             if position.is_some_and(|position| range.contains(position)) {
@@ -62,13 +62,13 @@ impl Work<'_> {
         if self.spec().ttl_attribute.is_none() {
             return Ok(());
         }
-        let (from, to) = layout::positions(table, Space::Items, range);
-        let start = layout::space(table, Space::Items).len();
+        let (from, to) = key_layout::positions(table, RowKind::Items, range);
+        let start = key_layout::space(table, RowKind::Items).len();
         for (row, value) in self.range(&from, &to, usize::MAX)? {
             let record = record::decode_record(&value)?;
-            if let Some(expiry) = derive::expiry(self.spec(), &record.item) {
+            if let Some(expiry) = derived_rows::expiry(self.spec(), &record.item) {
                 let key = row.get(start..).unwrap_or_default();
-                self.put(layout::ttl_row(table, expiry, key), Vec::new());
+                self.put(key_layout::ttl_row(table, expiry, key), Vec::new());
             }
         }
         Ok(())

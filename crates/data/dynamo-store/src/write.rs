@@ -1,6 +1,6 @@
 //! Single-item write operations and their results.
 
-use quorate_dynamo_lang::{Condition, Item, Update};
+use quorate_dynamo_lang::{Condition, Item, ParsedUpdate};
 use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
@@ -27,7 +27,7 @@ pub enum WriteOp {
         /// The item's key.
         key: Item,
         /// The update to apply.
-        update: Update,
+        update: ParsedUpdate,
         /// The condition on the existing item.
         condition: Option<Condition>,
     },
@@ -79,7 +79,7 @@ impl WriteOp {
 
 /// The result of evaluating a write.
 #[derive(Debug)]
-pub struct Evaluated {
+pub struct EvaluatedWrite {
     /// The entry to propose to the Raft log; none if the write changes nothing.
     pub effect: Option<Vec<u8>>,
     /// The response for the client. It is sent once the write's Raft log entry is applied, or at once if the write needs no entry.
@@ -105,14 +105,14 @@ pub struct WriteAnswer {
     /// The item's size after the write.
     pub new_bytes: usize,
     /// The write units consumed in each changed index.
-    pub index_units: Vec<IndexUnits>,
+    pub index_units: Vec<IndexCapacityUnits>,
     /// The item collection's size afterwards, of a table with local indexes.
     pub collection_bytes: Option<u64>,
 }
 
 /// The capacity that a write consumes in one index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct IndexUnits {
+pub struct IndexCapacityUnits {
     /// The index's number.
     pub index: u16,
     /// Whether the index is an LSI.

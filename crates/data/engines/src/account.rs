@@ -1,7 +1,7 @@
 //! The unprivileged account that engines run as.
 //!
 //! PostgreSQL refuses to run as root. A node that runs as root gives its engines to a dedicated
-//! account; a node that runs as an ordinary user runs them as itself. With a [`Confinement`], root gives each member's
+//! account; a node that runs as an ordinary user runs them as itself. With a [`SandboxSettings`], root gives each member's
 //! folder a user id of its own. The group stays the same: it lets engines pass through the node's folder.
 
 use std::fs::{self, File};
@@ -13,8 +13,8 @@ use std::sync::Arc;
 
 use nix::unistd::{Gid, Uid, User};
 
-use crate::confine::{Confinement, Mechanisms, owners};
-use crate::durable;
+use crate::confine::{SandboxMechanisms, SandboxSettings, user_ids};
+use crate::durable_files;
 use crate::error::EngineError;
 
 /// The account used when the configuration names none.
@@ -34,7 +34,7 @@ pub struct EngineAccount {
     uid: u32,
     gid: u32,
     switches: bool,
-    confinement: Option<Arc<Confinement>>,
+    confinement: Option<Arc<SandboxSettings>>,
 }
 
 impl EngineAccount {
@@ -101,9 +101,9 @@ impl EngineAccount {
     }
 
     /// Confines the account's engines. Returns the mechanisms that apply.
-    pub fn confine(&mut self, mut confinement: Confinement) -> Mechanisms {
+    pub fn confine(&mut self, mut confinement: SandboxSettings) -> SandboxMechanisms {
         let resource = EngineAccount {
-            uid: owners::IDS.start,
+            uid: user_ids::IDS.start,
             ..self.clone()
         };
         // Give each resource its own uid only if such uids can reach the node's folder. An ancestor folder may be open only to the
@@ -113,7 +113,7 @@ impl EngineAccount {
         self.confinement.insert(Arc::new(confinement)).mechanisms
     }
 
-    pub(crate) fn confinement(&self) -> Option<&Confinement> {
+    pub(crate) fn confinement(&self) -> Option<&SandboxSettings> {
         self.confinement.as_deref()
     }
 
@@ -129,10 +129,10 @@ impl EngineAccount {
         match self
             .home_of(path)
             .filter(|_| self.is_per_resource())
-            .map(owners::id_of)
+            .map(user_ids::id_of)
         {
             Some(uid) => EngineAccount {
-                name: owners::name(uid),
+                name: user_ids::name(uid),
                 uid,
                 ..self.clone()
             },
@@ -147,7 +147,7 @@ impl EngineAccount {
     /// Changes the owner of the member folder that contains `path` to that member's account, if it differs, as after an upgrade.
     pub fn adopt(&self, path: &Path) -> io::Result<()> {
         match self.home_of(path).zip(self.of(path).ids()) {
-            Some((home, owner)) => owners::adopt(home, owner),
+            Some((home, owner)) => user_ids::adopt(home, owner),
             None => Ok(()),
         }
     }
@@ -239,7 +239,7 @@ impl EngineAccount {
     /// # Errors
     /// [`EngineError::Io`].
     pub fn write_private(&self, path: &Path, text: &str) -> Result<(), EngineError> {
-        durable::write_atomically(path, text.as_bytes(), 0o600, self)
+        durable_files::write_atomically(path, text.as_bytes(), 0o600, self)
             .map_err(EngineError::io(format!("write {}", path.display())))
     }
 
@@ -336,7 +336,7 @@ pub(crate) fn register(uid: u32, gid: u32) -> Result<(), EngineError> {
         "--gid",
         &gid.to_string(),
     ];
-    create(&owners::name(uid), &options).map(drop)
+    create(&user_ids::name(uid), &options).map(drop)
 }
 
 /// Creates an OS account with `useradd`, unless another node of this machine has done so meanwhile.

@@ -10,12 +10,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 pub(crate) use parent::own_group;
-pub use parent::{Unlimited, enable_limits};
+pub use parent::{NoLimitsReason, enable_limits};
 
 /// The most CPU and memory that an engine may take; enforced where cgroup v2 controllers are
 /// available.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
-pub struct Limits {
+pub struct CgroupLimits {
     /// The CPU limit, as a number of CPUs such as 2.0.
     pub cpu: Option<f64>,
     /// The engine's memory limit, in bytes.
@@ -27,7 +27,10 @@ const CPU_PERIOD_US: u64 = 100_000;
 
 /// Makes (or finds) an engine's cgroup, kills what an earlier engine left in it, and sets the limits. Returns the group if there
 /// are writable groups, and the reason if the limits do not apply.
-pub(crate) fn prepare(name: &str, limits: &Limits) -> (Option<PathBuf>, Option<Unlimited>) {
+pub(crate) fn prepare(
+    name: &str,
+    limits: &CgroupLimits,
+) -> (Option<PathBuf>, Option<NoLimitsReason>) {
     match own_group().and_then(|parent| Ok((make(&parent, name)?, parent))) {
         Ok((leaf, parent)) => {
             let unlimited = apply(&parent, &leaf, limits).err();
@@ -59,7 +62,7 @@ fn make(parent: &Path, name: &str) -> io::Result<PathBuf> {
     Ok(leaf)
 }
 
-fn apply(parent: &Path, leaf: &Path, limits: &Limits) -> Result<(), Unlimited> {
+fn apply(parent: &Path, leaf: &Path, limits: &CgroupLimits) -> Result<(), NoLimitsReason> {
     if limits.cpu.is_none() && limits.memory_bytes.is_none() {
         return Ok(());
     }
@@ -80,7 +83,7 @@ fn apply(parent: &Path, leaf: &Path, limits: &Limits) -> Result<(), Unlimited> {
 
 /// Changes a running engine's CPU and memory limits. Above `memory.high` the kernel reclaims and slows it down, but kills
 /// nothing.
-pub(crate) fn grant(leaf: &Path, cpu: f64, memory_bytes: u64) -> io::Result<()> {
+pub(crate) fn set_limits(leaf: &Path, cpu: f64, memory_bytes: u64) -> io::Result<()> {
     fs::write(leaf.join("cpu.max"), cpu_max(cpu))?;
     fs::write(leaf.join("memory.high"), memory_bytes.to_string())
 }
@@ -112,14 +115,14 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let parent = folder.path();
         let leaf = make(parent, "engine").unwrap();
-        let limits = Limits {
+        let limits = CgroupLimits {
             cpu: Some(2.0),
             memory_bytes: Some(1 << 30),
         };
         fs::write(parent.join("cgroup.controllers"), "cpuset memory\n").unwrap();
         assert!(matches!(
             apply(parent, &leaf, &limits),
-            Err(Unlimited::NoController("cpu"))
+            Err(NoLimitsReason::NoController("cpu"))
         ));
         fs::write(parent.join("cgroup.controllers"), "cpu io memory\n").unwrap();
         apply(parent, &leaf, &limits).unwrap();

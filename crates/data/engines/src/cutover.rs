@@ -4,14 +4,14 @@
 use std::net::SocketAddr;
 
 use async_trait::async_trait;
-use quorate_base::Boxed;
+use quorate_base::BoxedFuture;
 use serde::{Deserialize, Serialize};
 
 use crate::EngineError;
 
 /// A position in a database server's WAL or binlog, in its engine's notation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Position(pub String);
+pub struct CutoverLogPosition(pub String);
 
 /// A table on the blue side of a blue/green deployment. Its name and columns are quoted for SQL.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -60,11 +60,11 @@ pub struct SequenceValue {
 
 /// The settings for logical replication from the blue server of a blue/green deployment to the green one.
 #[derive(Debug)]
-pub struct Subscription<'a> {
+pub struct SubscriptionSettings<'a> {
     /// The address of the writer on the blue side of a blue/green deployment.
     pub source: SocketAddr,
     /// The position in the source's log at which the subscriber's physical copy diverged, and logical replication starts.
-    pub fork: &'a Position,
+    pub fork: &'a CutoverLogPosition,
     /// The resource id of the subscribing database, the green side of a blue/green deployment.
     pub owner: &'a str,
     /// Whether the subscriber's standby must have a change before the subscriber confirms it to the source.
@@ -72,16 +72,20 @@ pub struct Subscription<'a> {
 }
 
 /// Reads a table's row count and checksum, under a snapshot that is already taken.
-pub type PendingChecksum = Boxed<'static, Result<String, EngineError>>;
+pub type PendingChecksum = BoxedFuture<'static, Result<String, EngineError>>;
 
 /// A running database server's operations for a blue/green or global cluster switchover. All are idempotent.
 #[async_trait]
 pub trait Cutover: Send + Sync {
     /// The server's log position: written so far, or replayed so far on a replica.
-    async fn position(&self) -> Result<Position, EngineError>;
+    async fn position(&self) -> Result<CutoverLogPosition, EngineError>;
 
     /// How far `position` is ahead of `other` in the log, with the unit; none if it is not ahead.
-    fn excess(&self, position: &Position, other: &Position) -> Result<Option<String>, EngineError>;
+    fn excess(
+        &self,
+        position: &CutoverLogPosition,
+        other: &CutoverLogPosition,
+    ) -> Result<Option<String>, EngineError>;
 
     /// Prepares a writer so that its later demotion is quick. PostgreSQL writes a checkpoint.
     async fn prepare_demotion(&self) -> Result<(), EngineError>;
@@ -93,19 +97,19 @@ pub trait Cutover: Send + Sync {
     async fn publish(&self, master_user: &str) -> Result<(), EngineError>;
 
     /// Returns a log position that follows every commit so far, and that a logical replication subscriber is sure to reach.
-    async fn barrier(&self) -> Result<Position, EngineError>;
+    async fn barrier(&self) -> Result<CutoverLogPosition, EngineError>;
 
     /// The position in the former source's WAL or binlog at which this replica was promoted.
-    async fn fork(&self) -> Result<Position, EngineError>;
+    async fn fork(&self) -> Result<CutoverLogPosition, EngineError>;
 
     /// Starts logical replication from the source. Returns the reason if it is not currently replicating.
     async fn subscribe(
         &self,
-        subscription: &Subscription<'_>,
+        subscription: &SubscriptionSettings<'_>,
     ) -> Result<Option<String>, EngineError>;
 
     /// Whether this logical replication subscriber has committed all of its source's changes before the log position `barrier`.
-    async fn has_applied(&self, barrier: &Position) -> Result<bool, EngineError>;
+    async fn has_applied(&self, barrier: &CutoverLogPosition) -> Result<bool, EngineError>;
 
     /// Removes the logical replication setup that `publish` and `subscribe` created.
     async fn unlink(&self) -> Result<(), EngineError>;

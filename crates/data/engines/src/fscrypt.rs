@@ -24,7 +24,7 @@ const POLICY_BYTES: usize = 24;
 const BY_IDENTIFIER: u32 = 2;
 
 /// A buffer for the argument of any of the ioctls. The largest is `fscrypt_add_key_arg`: 80 bytes and the key.
-type Argument = [u8; 80 + size_of::<FolderKey>()];
+type IoctlBuffer = [u8; 80 + size_of::<FolderKey>()];
 
 /// A folder's fscrypt master key.
 pub type FolderKey = [u8; 64];
@@ -60,7 +60,7 @@ pub fn encrypt_folder(folder: &Path, key: &FolderKey) -> io::Result<FolderEncryp
     }
     let opened = File::open(folder)?;
     let identifier = add_key(&opened, key)?;
-    match ask(&opened, SET_POLICY, &[(0, &POLICY_HEAD), (8, &identifier)]) {
+    match issue_ioctl(&opened, SET_POLICY, &[(0, &POLICY_HEAD), (8, &identifier)]) {
         Err(Errno::EEXIST) => Err(io::Error::new(
             io::ErrorKind::PermissionDenied,
             "it is encrypted with another key",
@@ -75,7 +75,7 @@ pub fn encrypt_folder(folder: &Path, key: &FolderKey) -> io::Result<FolderEncryp
 /// # Errors
 /// Any file system error.
 pub fn encryption_of(folder: &Path) -> io::Result<FolderEncryption> {
-    match ask(
+    match issue_ioctl(
         &File::open(folder)?,
         GET_POLICY,
         &[(0, &(POLICY_BYTES as u64).to_ne_bytes())],
@@ -103,7 +103,7 @@ pub fn forget_key(on: &Path, key: &FolderKey) -> io::Result<()> {
     if encryption_of(on)? == FolderEncryption::Plain {
         let opened = File::open(on)?;
         let identifier = add_key(&opened, key)?;
-        ask(
+        issue_ioctl(
             &opened,
             REMOVE_KEY,
             &[(0, &BY_IDENTIFIER.to_ne_bytes()), (8, &identifier)],
@@ -115,7 +115,7 @@ pub fn forget_key(on: &Path, key: &FolderKey) -> io::Result<()> {
 /// Adds an fscrypt key to the file system of `on`, and returns the key's identifier. The kernel may have the key already.
 fn add_key(on: &File, key: &FolderKey) -> io::Result<Vec<u8>> {
     let size = (key.len() as u32).to_ne_bytes();
-    let answer = ask(
+    let answer = issue_ioctl(
         on,
         ADD_KEY,
         &[(0, &BY_IDENTIFIER.to_ne_bytes()), (40, &size), (80, key)],
@@ -125,8 +125,8 @@ fn add_key(on: &File, key: &FolderKey) -> io::Result<Vec<u8>> {
 
 /// Issues an ioctl whose argument has these bytes at these offsets, and zeros elsewhere.
 #[allow(unsafe_code)]
-fn ask(on: &File, request: u32, fields: &[(usize, &[u8])]) -> nix::Result<Argument> {
-    let mut argument: Argument = [0; size_of::<Argument>()];
+fn issue_ioctl(on: &File, request: u32, fields: &[(usize, &[u8])]) -> nix::Result<IoctlBuffer> {
+    let mut argument: IoctlBuffer = [0; size_of::<IoctlBuffer>()];
     for (at, bytes) in fields {
         argument[*at..at + bytes.len()].copy_from_slice(bytes);
     }

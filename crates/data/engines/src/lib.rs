@@ -5,74 +5,82 @@
 //! Must not know an SQL driver, who should lead, what the catalog says, or what an instance means to its owner.
 
 mod account;
-mod census;
+mod backup_pipe;
+mod cache_installs;
 mod cgroup;
-mod checksums;
-mod clock;
 mod confine;
 mod cutover;
-mod discover_cache;
-pub mod durable;
+pub mod data_tarball;
+pub mod disk_usage;
+pub mod durable_files;
 mod error;
 mod file_access;
 mod folder;
 pub mod fscrypt;
-pub mod guard;
-pub mod image;
-mod logged;
+mod lease_deadline;
+mod log_ranges;
 pub mod logins;
 pub mod logs;
 mod logtail;
-pub mod measure;
 mod member;
 pub mod memcached;
-pub mod modules;
-mod pacing;
-mod pipe;
+mod object_inventory;
+mod paced_io;
+pub mod plugin_folder;
 mod process;
 pub mod redis;
 mod replay_wait;
-mod root;
+mod resource_usage;
+mod rootfs;
 pub mod sentinel;
 mod sessions;
 mod settings;
-mod sql;
-pub mod strays;
-pub mod trial;
-mod usage;
+pub mod smoke_test;
+mod sql_server;
+pub mod stray_processes;
+pub mod supervisor;
+mod table_checksums;
+mod thread_states;
+pub mod time_zone_names;
 mod version_text;
-mod vitals;
 mod wal_position;
-pub mod zone_names;
 
 pub use account::{DEFAULT_ACCOUNT, EngineAccount, make_open_dir};
-pub use census::Census;
-pub use cgroup::{Limits, Unlimited, enable_limits};
-pub use checksums::{Checksums, Comparison, Part, Rotation};
-pub use clock::Deadline;
-pub use confine::{Confinement, Mechanisms, owners};
-pub use cutover::{
-    Cutover, PendingChecksum, Position, SequenceValue, Subscription, TableKind, TableSpec,
-};
-pub use discover_cache::{
+pub use backup_pipe::BackupPipe;
+pub use cache_installs::{
     MemcachedInstall, RedisFlavour, RedisInstall, find_memcached, find_redis,
+};
+pub use cgroup::{CgroupLimits, NoLimitsReason, enable_limits};
+pub use confine::{SandboxMechanisms, SandboxSettings, user_ids};
+pub use cutover::{
+    Cutover, CutoverLogPosition, PendingChecksum, SequenceValue, SubscriptionSettings, TableKind,
+    TableSpec,
 };
 pub use error::EngineError;
 pub use folder::{EngineFolder, TlsFiles, TlsPem, fnv1a, remove_leftovers};
-pub use logged::{BinlogPlace, LogPart, LogPlace, Logged, WalPlace};
+pub use lease_deadline::LeaseDeadline;
+pub use log_ranges::{
+    ArchivedLogPosition, BinlogPosition, LogFileRange, LogRanges, TimelineWalPosition,
+};
 pub use logtail::{LogTail, NO_SPACE};
 pub use member::{
-    DataState, FlushedPosition, MemberMarker, MemberPaths, MemberRole, ReceivedTransaction, Request,
+    DataState, FlushedPositionFile, MaintenanceRequest, MemberMarker, MemberPaths, MemberRole,
+    ReceivedTransaction,
 };
-pub use pacing::{truncate_gradually, write_behind};
-pub use pipe::BackupPipe;
-pub use process::{EngineProcess, ExitKind, Launch, blocking, millis};
+pub use object_inventory::ObjectInventory;
+pub use paced_io::{truncate_gradually, write_behind};
+pub use process::{EngineProcess, ExitKind, LaunchOptions, blocking, millis};
 pub use replay_wait::ReplayWait;
-pub use root::{AddedEngine, EngineRoot, EngineStore, GrowingRoot, MountView, Place};
-pub use sessions::{SessionMonitor, UserSession, Wait};
-pub use settings::{SettingContext, SettingInfo, SettingType, SettingsTaken};
-pub use sql::{Activity, IoTime, LogUsage, SqlServer, StopMode, TemporaryFiles, UpgradeTool};
-pub use usage::{HostUsage, Usage};
-pub use version_text::said_by;
-pub use vitals::{Vitals, answers_login};
+pub use resource_usage::{EngineResourceUsage, HostUsage};
+pub use rootfs::{
+    AddedEngineVersion, EngineRootfs, EngineVersionStore, InstallLocation, MountView, StagedRootfs,
+};
+pub use sessions::{SessionMonitor, SessionWaitEvent, UserSession};
+pub use settings::{SettingContext, SettingInfo, SettingType, SettingsApplyStatus};
+pub use sql_server::{
+    IoTime, LogUsage, ServerActivityStats, SqlServer, StopMode, TemporaryFiles, UpgradeTool,
+};
+pub use table_checksums::{ChecksumComparison, ChecksumCursor, ChecksumQuery, TableChecksums};
+pub use thread_states::{ThreadStates, answers_login};
+pub use version_text::output_of;
 pub use wal_position::{TimelineId, WalPosition};

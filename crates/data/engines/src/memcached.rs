@@ -14,14 +14,14 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader
 use tokio::net::{TcpStream, UnixStream};
 
 use crate::account::EngineAccount;
-use crate::cgroup::Limits;
-use crate::discover_cache::MemcachedInstall;
-use crate::durable;
+use crate::cache_installs::MemcachedInstall;
+use crate::cgroup::CgroupLimits;
+use crate::durable_files;
 use crate::error::EngineError;
 use crate::folder::EngineFolder;
-use crate::guard::{GuardProgram, Signal};
-use crate::process::{EngineProcess, Launch, millis};
-use crate::strays;
+use crate::process::{EngineProcess, LaunchOptions, millis};
+use crate::stray_processes;
+use crate::supervisor::{Signal, SupervisorProgram};
 
 const SOCKET_NAME: &str = "server.sock";
 const POLL_PAUSE: Duration = Duration::from_millis(10);
@@ -33,13 +33,13 @@ const STAT_LINES_MAX: usize = 500;
 
 /// The Memcached executable, OS account and supervisor program that all Memcached nodes of a host share.
 #[derive(Debug, Clone)]
-pub struct MemcachedHost {
+pub struct MemcachedEnvironment {
     /// The engine's executable.
     pub install: MemcachedInstall,
     /// The OS account that the server runs as.
     pub account: EngineAccount,
     /// The supervisor program under which the server runs.
-    pub guard: GuardProgram,
+    pub guard: SupervisorProgram,
 }
 
 /// A Memcached server's startup settings.
@@ -60,7 +60,7 @@ pub struct MemcachedConfig {
 /// The Memcached server of one cache node, running or not.
 #[derive(Debug, Clone)]
 pub struct MemcachedServer {
-    host: MemcachedHost,
+    host: MemcachedEnvironment,
     folder: EngineFolder,
 }
 
@@ -82,7 +82,7 @@ impl MemcachedServer {
     ///
     /// # Errors
     /// [`EngineError::Io`] when the current folder is unknown and `root` is relative.
-    pub fn new(host: MemcachedHost, root: &Path) -> Result<MemcachedServer, EngineError> {
+    pub fn new(host: MemcachedEnvironment, root: &Path) -> Result<MemcachedServer, EngineError> {
         let folder = EngineFolder::new(root, &host.account, SOCKET_NAME)?;
         Ok(MemcachedServer { host, folder })
     }
@@ -100,15 +100,15 @@ impl MemcachedServer {
         let account = &self.host.account;
         self.folder.prepare(account)?;
         account.make_private_dir(&self.data())?;
-        strays::clear(&self.folder, &self.data(), &[]).await?;
-        let process = EngineProcess::launch(Launch {
+        stray_processes::clear(&self.folder, &self.data(), &[]).await?;
+        let process = EngineProcess::launch(LaunchOptions {
             guard: &self.host.guard,
             account,
             folder: &self.folder,
             command: self.command(config),
             data: self.data(),
             log: self.folder.root().join("log/server.log"),
-            limits: &Limits::default(),
+            limits: &CgroupLimits::default(),
             lease: None,
             listen: config.listen,
             stop: Signal::Terminate,
@@ -164,7 +164,7 @@ impl MemcachedServer {
     /// # Errors
     /// [`EngineError::Io`].
     pub fn remove_all(&self) -> Result<(), EngineError> {
-        durable::remove_tree(self.folder.root()).map_err(EngineError::io(format!(
+        durable_files::remove_tree(self.folder.root()).map_err(EngineError::io(format!(
             "remove {}",
             self.folder.root().display()
         )))
@@ -226,7 +226,7 @@ impl RunningMemcached {
                 return Err(EngineError::NotReady {
                     waited_ms: millis(since.elapsed()),
                     phase: silent,
-                    log_tail: self.process.last_words(),
+                    log_tail: self.process.read_log_tail(),
                 });
             }
             tokio::time::sleep(POLL_PAUSE).await;

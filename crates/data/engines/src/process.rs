@@ -13,16 +13,18 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 use crate::account::EngineAccount;
-use crate::cgroup::{self, Limits, Unlimited};
-use crate::clock::Deadline;
+use crate::cgroup::{self, CgroupLimits, NoLimitsReason};
 use crate::error::EngineError;
 use crate::folder::EngineFolder;
-use crate::guard::{GuardExit, GuardPipe, GuardProgram, GuardedCommand, Signal};
+use crate::lease_deadline::LeaseDeadline;
 use crate::logtail::LogTail;
-use crate::root::MountView;
-use crate::strays;
-use crate::usage::Usage;
-use crate::vitals::Vitals;
+use crate::resource_usage::EngineResourceUsage;
+use crate::rootfs::MountView;
+use crate::stray_processes;
+use crate::supervisor::{
+    Signal, SupervisedCommand, SupervisorExit, SupervisorPipe, SupervisorProgram,
+};
+use crate::thread_states::ThreadStates;
 
 /// How an engine ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,9 +62,9 @@ impl fmt::Display for ExitKind {
 }
 
 /// The parameters for starting an engine.
-pub struct Launch<'a> {
+pub struct LaunchOptions<'a> {
     /// The program that supervises the engine.
-    pub guard: &'a GuardProgram,
+    pub guard: &'a SupervisorProgram,
     /// The OS account that the engine runs as.
     pub account: &'a EngineAccount,
     /// The engine's folder.
@@ -74,9 +76,9 @@ pub struct Launch<'a> {
     /// The log file that receives the engine's output.
     pub log: PathBuf,
     /// The engine's CPU and memory limits.
-    pub limits: &'a Limits,
+    pub limits: &'a CgroupLimits,
     /// The lease deadline. Unless it is renewed, the supervisor then freezes the engine, and kills it after a grace period.
-    pub lease: Option<Deadline>,
+    pub lease: Option<LeaseDeadline>,
     /// The address on which the engine is to listen.
     pub listen: SocketAddr,
     /// The signal for a graceful shutdown.
@@ -89,7 +91,7 @@ pub struct Launch<'a> {
 #[derive(Debug)]
 pub struct EngineProcess {
     pid: Option<u32>,
-    pipe: GuardPipe,
+    pipe: SupervisorPipe,
     log: LogTail,
     data: PathBuf,
     listen: SocketAddr,
@@ -99,7 +101,7 @@ pub struct EngineProcess {
     is_hung: Arc<AtomicBool>,
     /// Has a further reference while the node itself keeps the engine paused.
     pauses: Arc<()>,
-    unlimited: Option<Unlimited>,
+    unlimited: Option<NoLimitsReason>,
     group: Option<PathBuf>,
     started: Instant,
 }
@@ -111,13 +113,13 @@ impl EngineProcess {
     /// # Errors
     /// [`EngineError::AlreadyServed`]; [`EngineError::ExitedEarly`] when the program could not be started at all;
     /// [`EngineError::Io`].
-    pub async fn launch(launch: Launch<'_>) -> Result<EngineProcess, EngineError> {
-        let Launch {
+    pub async fn launch(launch: LaunchOptions<'_>) -> Result<EngineProcess, EngineError> {
+        let LaunchOptions {
             data, listen, stop, ..
         } = launch;
         let (group, unlimited) = cgroup::prepare(&launch.folder.short_name(), launch.limits);
         let (output, log) = LogTail::open(&launch.log, launch.account)?;
-        let command = GuardedCommand {
+        let command = SupervisedCommand {
             guard: launch.guard,
             account: launch.account,
             command: launch.command,
@@ -134,10 +136,12 @@ impl EngineProcess {
         )))?;
         if guarded.engine_pid.is_none() {
             return Err(match guarded.wait().await {
-                GuardExit::Locked => EngineError::AlreadyServed { data },
-                exit @ (GuardExit::LeaseLapsed | GuardExit::NodeGone) => EngineError::NotRunning {
-                    detail: exit.to_string(),
-                },
+                SupervisorExit::Locked => EngineError::AlreadyServed { data },
+                exit @ (SupervisorExit::LeaseLapsed | SupervisorExit::NodeGone) => {
+                    EngineError::NotRunning {
+                        detail: exit.to_string(),
+                    }
+                }
                 exit => log.explain(exit.to_string(), &data, listen),
             });
         }
@@ -153,8 +157,8 @@ impl EngineProcess {
         let its_group = group.clone();
         tokio::spawn(async move {
             let guard_exit = wait.wait().await;
-            if guard_exit == GuardExit::GuardLost {
-                let _ = strays::sweep(&its_data).await;
+            if guard_exit == SupervisorExit::GuardLost {
+                let _ = stray_processes::sweep(&its_data).await;
             }
             if let Some(group) = its_group {
                 cgroup::remove(&group);
@@ -195,7 +199,7 @@ impl EngineProcess {
 
     /// Why the engine's CPU and memory limits are not enforced; `None` if they are.
     #[must_use]
-    pub fn unlimited(&self) -> Option<&Unlimited> {
+    pub fn unlimited(&self) -> Option<&NoLimitsReason> {
         self.unlimited.as_ref()
     }
 
@@ -203,11 +207,11 @@ impl EngineProcess {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub async fn grant(&self, cpu: f64, memory_bytes: u64) -> Result<(), EngineError> {
+    pub async fn set_limits(&self, cpu: f64, memory_bytes: u64) -> Result<(), EngineError> {
         let Some(group) = self.group.clone().filter(|_| self.unlimited.is_none()) else {
             return Ok(());
         };
-        blocking(move || cgroup::grant(&group, cpu, memory_bytes))
+        blocking(move || cgroup::set_limits(&group, cpu, memory_bytes))
             .await
             .map_err(EngineError::io("change the engine's limits"))
     }
@@ -216,10 +220,10 @@ impl EngineProcess {
     ///
     /// # Errors
     /// [`EngineError::NotRunning`], [`EngineError::Io`].
-    pub async fn usage(&self) -> Result<Usage, EngineError> {
+    pub async fn usage(&self) -> Result<EngineResourceUsage, EngineError> {
         let pid = self.pid.ok_or_else(|| self.not_running())?;
         let group = self.group.clone();
-        blocking(move || Usage::read(pid, group.as_deref()))
+        blocking(move || EngineResourceUsage::read(pid, group.as_deref()))
             .await
             .map_err(EngineError::io("measure the engine"))
     }
@@ -251,7 +255,7 @@ impl EngineProcess {
 
     /// Moves the lease deadline, after which the supervisor process freezes and then kills the engine. `None` removes it. Never
     /// blocks. False if the supervisor could not be notified: the older deadline then stands.
-    pub fn set_lease(&self, lease: Option<Deadline>) -> bool {
+    pub fn set_lease(&self, lease: Option<LeaseDeadline>) -> bool {
         self.pipe.set_lease(lease)
     }
 
@@ -307,22 +311,22 @@ impl EngineProcess {
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.pid
-            .is_some_and(|pid| Vitals::of_main(pid).is_main_stopped)
+            .is_some_and(|pid| ThreadStates::of_main(pid).is_main_stopped)
     }
 
     /// Reads the states of all the engine's threads.
     ///
     /// # Errors
     /// [`EngineError::NotRunning`], [`EngineError::Io`].
-    pub async fn vitals(&self) -> Result<Vitals, EngineError> {
+    pub async fn vitals(&self) -> Result<ThreadStates, EngineError> {
         let pid = self.pid.ok_or_else(|| self.not_running())?;
-        blocking(move || Ok(Vitals::of_all(pid)))
+        blocking(move || Ok(ThreadStates::of_all(pid)))
             .await
             .map_err(EngineError::io("look at the engine's processes"))
     }
 
     /// The tail of the engine's log since its last start.
-    pub fn last_words(&self) -> String {
+    pub fn read_log_tail(&self) -> String {
         self.log.read()
     }
 
@@ -350,12 +354,12 @@ impl EngineProcess {
     }
 }
 
-fn exit_kind(exit: GuardExit, stop_requested: bool, log: &LogTail) -> ExitKind {
+fn exit_kind(exit: SupervisorExit, stop_requested: bool, log: &LogTail) -> ExitKind {
     match exit {
-        GuardExit::LeaseLapsed => ExitKind::LeaseLapsed,
-        GuardExit::NodeGone => ExitKind::NodeGone,
-        GuardExit::Killed => ExitKind::Killed,
-        GuardExit::Ended(_) if stop_requested => ExitKind::Stopped,
+        SupervisorExit::LeaseLapsed => ExitKind::LeaseLapsed,
+        SupervisorExit::NodeGone => ExitKind::NodeGone,
+        SupervisorExit::Killed => ExitKind::Killed,
+        SupervisorExit::Ended(_) if stop_requested => ExitKind::Stopped,
         other => match log.no_space() {
             Some(line) => ExitKind::NoSpace(line),
             None => ExitKind::Crashed {

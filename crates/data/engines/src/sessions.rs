@@ -18,7 +18,7 @@ pub struct UserSession {
     pub kind: String,
     /// The statement's text with its literals, possibly truncated.
     pub statement: String,
-    pub wait: Wait,
+    pub wait: SessionWaitEvent,
     /// The age of the session's running statement, or the time since its last one.
     pub age_s: f64,
     /// The ids of the sessions whose locks this session waits for.
@@ -27,7 +27,7 @@ pub struct UserSession {
 
 /// A session's wait event at the time of a sample.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Wait {
+pub enum SessionWaitEvent {
     /// The session is running, or waiting for a CPU.
     #[default]
     Cpu,

@@ -49,7 +49,7 @@ pub struct SettingInfo {
 
 /// The status of applying parameters to a running server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SettingsTaken {
+pub struct SettingsApplyStatus {
     /// Whether a parameter waits for the next start.
     pub pending_restart: bool,
     /// The parameters whose values the server has refused, with its reasons.

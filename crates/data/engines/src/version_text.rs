@@ -8,7 +8,7 @@ use std::process::Command;
 const TRIES: usize = 5;
 
 /// Runs the command and returns its output. If it fails without any, the error carries its stderr.
-pub fn said_by(command: &mut Command) -> io::Result<String> {
+pub fn output_of(command: &mut Command) -> io::Result<String> {
     let mut tries = 0;
     loop {
         let said = command.output()?;
@@ -46,9 +46,12 @@ mod tests {
         );
         fs::write(&program, script).unwrap();
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
-        assert_eq!(said_by(&mut Command::new(&program)).unwrap(), "version 7\n");
-        assert!(said_by(&mut Command::new(folder.path().join("none"))).is_err());
-        let refused = said_by(Command::new("sh").args(["-c", "echo no right >&2; exit 3"]));
+        assert_eq!(
+            output_of(&mut Command::new(&program)).unwrap(),
+            "version 7\n"
+        );
+        assert!(output_of(&mut Command::new(folder.path().join("none"))).is_err());
+        let refused = output_of(Command::new("sh").args(["-c", "echo no right >&2; exit 3"]));
         assert!(refused.unwrap_err().to_string().ends_with("3: no right"));
     }
 }

@@ -9,17 +9,21 @@ use std::net::SocketAddr;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
-use quorate_engines::guard::GuardProgram;
-use quorate_engines::memcached::{MemcachedConfig, MemcachedHost, MemcachedServer};
+use quorate_engines::memcached::{MemcachedConfig, MemcachedEnvironment, MemcachedServer};
 use quorate_engines::redis::{
-    Accounts, ClientUser, RedisConfig, RedisHost, RedisPaths, RedisServer, RedisTls, RunningRedis,
+    ClientAclUser, RedisAclUsers, RedisConfig, RedisEnvironment, RedisPaths, RedisServer, RedisTls,
+    RunningRedis,
 };
 use quorate_engines::sentinel::{
-    DOWN_AFTER_MS, RunningSentinel, SentinelConfig, SentinelServer, Watching, sentinel_id,
+    DOWN_AFTER_MS, RunningSentinel, SentinelConfig, SentinelMonitorSettings, SentinelServer,
+    sentinel_id,
 };
-use quorate_engines::{EngineAccount, EngineError, ExitKind, Limits, find_memcached, find_redis};
+use quorate_engines::supervisor::SupervisorProgram;
+use quorate_engines::{
+    CgroupLimits, EngineAccount, EngineError, ExitKind, find_memcached, find_redis,
+};
 
-use crate::bed::{Bed, READY, free_port};
+use crate::bed::{READY, ServerFixture, free_port};
 
 const INNER: &str = "inner-secret";
 
@@ -27,27 +31,27 @@ fn harness() -> &'static str {
     env!("CARGO_BIN_EXE_quorate-engines-harness")
 }
 
-fn host() -> RedisHost {
-    RedisHost {
+fn host() -> RedisEnvironment {
+    RedisEnvironment {
         install: find_redis(&[])
             .expect("these tests need redis-server")
             .remove(0),
         account: EngineAccount::resolve(None).unwrap(),
-        guard: GuardProgram::new(harness(), ["guard".into()]),
+        guard: SupervisorProgram::new(harness(), ["guard".into()]),
     }
 }
 
-struct Server {
+struct TestRedisServer {
     server: RedisServer,
     paths: RedisPaths,
     config: RedisConfig,
 }
 
-fn server(bed: &Bed, name: &str) -> Server {
+fn server(bed: &ServerFixture, name: &str) -> TestRedisServer {
     let host = host();
     let paths = RedisPaths::new(&bed.root().join(name), &host.account).unwrap();
-    Server {
-        server: RedisServer::new(host, paths.clone(), Limits::default()),
+    TestRedisServer {
+        server: RedisServer::new(host, paths.clone(), CgroupLimits::default()),
         paths,
         config: RedisConfig {
             listen: SocketAddr::from(([127, 0, 0, 1], free_port())),
@@ -57,21 +61,21 @@ fn server(bed: &Bed, name: &str) -> Server {
             hides_config: true,
             inner_password: INNER.to_owned(),
             parameters: vec![("maxmemory".to_owned(), "64mb".to_owned())],
-            extras: quorate_engines::redis::RedisExtras::default(),
+            extras: quorate_engines::redis::RedisFeatures::default(),
         },
     }
 }
 
-fn accounts(user: ClientUser) -> Accounts {
-    Accounts {
+fn accounts(user: ClientAclUser) -> RedisAclUsers {
+    RedisAclUsers {
         blocked: Vec::new(),
         inner_password: INNER.to_owned(),
         users: vec![user],
     }
 }
 
-fn open_to_all() -> Accounts {
-    let user = ClientUser {
+fn open_to_all() -> RedisAclUsers {
+    let user = ClientAclUser {
         name: String::from("default"),
         access: String::from("~* &* +@all"),
         password_digests: Vec::new(),
@@ -80,7 +84,7 @@ fn open_to_all() -> Accounts {
     accounts(user)
 }
 
-async fn start(server: &Server) -> RunningRedis {
+async fn start(server: &TestRedisServer) -> RunningRedis {
     let acl = open_to_all();
     let running = server.server.launch(&server.config, &acl, None);
     let running = running.await.unwrap();
@@ -113,7 +117,7 @@ async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) -> Duration {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_follows_refuses_writes_takes_over_by_hand_and_keeps_its_data() {
-    let bed = Bed::new();
+    let bed = ServerFixture::new();
     let one = server(&bed, "one");
     let mut two = server(&bed, "two");
     two.config.primary = Some(one.config.listen);
@@ -180,16 +184,16 @@ async fn a_replica_follows_refuses_writes_takes_over_by_hand_and_keeps_its_data(
     assert!(!arguments.unwrap().contains(INNER));
     drop(first);
     two.paths
-        .remove_all(&quorate_disposal::Disposal::UserAsked)
+        .remove_all(&quorate_disposal::DisposalReason::UserAsked)
         .unwrap();
     assert!(!two.paths.root().exists());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_its_password_nobody_comes_in_and_accounts_change_while_it_runs() {
-    let bed = Bed::new();
+    let bed = ServerFixture::new();
     let one = server(&bed, "one");
-    let user = |access: &str| ClientUser {
+    let user = |access: &str| ClientAclUser {
         name: String::from("app"),
         access: access.to_owned(),
         // SHA-256 of "letmein".
@@ -222,7 +226,7 @@ async fn without_its_password_nobody_comes_in_and_accounts_change_while_it_runs(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_group_with_transit_encryption_talks_tls_alone_for_replication_too() {
-    let bed = Bed::new();
+    let bed = ServerFixture::new();
     let mut one = server(&bed, "one");
     let mut two = server(&bed, "two");
     two.config.primary = Some(one.config.listen);
@@ -256,11 +260,11 @@ fn identity(number: u8) -> String {
     format!("us-east-1{number}")
 }
 
-async fn sentinel(bed: &Bed, number: u8) -> RunningSentinel {
+async fn sentinel(bed: &ServerFixture, number: u8) -> RunningSentinel {
     sentinel_at(bed, number, free_port()).await
 }
 
-async fn sentinel_at(bed: &Bed, number: u8, port: u16) -> RunningSentinel {
+async fn sentinel_at(bed: &ServerFixture, number: u8, port: u16) -> RunningSentinel {
     let host = host();
     let root = bed.root().join(format!("sentinel-{number}"));
     let paths = RedisPaths::new(&root, &host.account).unwrap();
@@ -280,7 +284,7 @@ async fn sentinel_at(bed: &Bed, number: u8, port: u16) -> RunningSentinel {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_sentinels_promote_the_replica_of_a_killed_primary() {
-    let bed = Bed::new();
+    let bed = ServerFixture::new();
     let one = server(&bed, "one");
     let mut two = server(&bed, "two");
     two.config.primary = Some(one.config.listen);
@@ -290,7 +294,7 @@ async fn three_sentinels_promote_the_replica_of_a_killed_primary() {
     let mut sentinels = Vec::new();
     for (number, port) in places {
         let sentinel = sentinel_at(&bed, number, port).await;
-        let watching = Watching {
+        let watching = SentinelMonitorSettings {
             name: String::from("orders"),
             primary: one.config.listen,
             quorum: 2,
@@ -335,13 +339,13 @@ async fn three_sentinels_promote_the_replica_of_a_killed_primary() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sentinel_that_came_after_the_primary_was_gone_votes_once_it_is_introduced() {
-    let bed = Bed::new();
+    let bed = ServerFixture::new();
     let one = server(&bed, "one");
     let mut two = server(&bed, "two");
     two.config.primary = Some(one.config.listen);
     let first = start(&one).await;
     let _second = start(&two).await;
-    let watching = Watching {
+    let watching = SentinelMonitorSettings {
         name: String::from("orders"),
         primary: one.config.listen,
         quorum: 2,
@@ -373,13 +377,13 @@ async fn a_sentinel_that_came_after_the_primary_was_gone_votes_once_it_is_introd
 
 #[tokio::test(flavor = "multi_thread")]
 async fn memcached_answers_and_ends_with_its_owner() {
-    let bed = Bed::new();
-    let host = MemcachedHost {
+    let bed = ServerFixture::new();
+    let host = MemcachedEnvironment {
         install: find_memcached(&[])
             .expect("this test needs memcached")
             .remove(0),
         account: EngineAccount::resolve(None).unwrap(),
-        guard: GuardProgram::new(harness(), ["guard".into()]),
+        guard: SupervisorProgram::new(harness(), ["guard".into()]),
     };
     let server = MemcachedServer::new(host, &bed.root().join("m")).unwrap();
     let mut config = MemcachedConfig {
@@ -405,7 +409,7 @@ async fn memcached_answers_and_ends_with_its_owner() {
 }
 
 /// Makes a Sentinel monitor a primary with the short down-after timeout that a node sets once the primary is known to be gone.
-async fn watch_impatiently(sentinel: &RunningSentinel, watching: &Watching) {
+async fn watch_impatiently(sentinel: &RunningSentinel, watching: &SentinelMonitorSettings) {
     let client = sentinel.client();
     client.watch(watching).await.unwrap();
     client

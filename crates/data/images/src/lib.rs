@@ -4,14 +4,14 @@
 //! (`registry`) or from a file (`archive`), are checked against their digests, and become one folder (`unpack`). Owns all
 //! of that. Must not know what is in an image, or what the folder is for.
 
-mod archive;
-mod checked;
+mod digest_reader;
 mod error;
+mod oci_archive;
 mod registry;
 mod tree;
 mod unpack;
 
-pub use archive::open_archive;
 pub use error::ImageError;
-pub use registry::{Registry, pull};
-pub use unpack::{Image, Progress, unpack};
+pub use oci_archive::open_archive;
+pub use registry::{RegistrySettings, pull};
+pub use unpack::{Image, PullProgress, unpack};

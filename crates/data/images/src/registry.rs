@@ -15,9 +15,9 @@ use tokio::io::{AsyncSeekExt, AsyncWriteExt};
 
 use quorate_base::Backoff;
 
-use crate::checked::hex_of;
+use crate::digest_reader::hex_of;
 use crate::error::ImageError;
-use crate::unpack::{Image, Layer, Progress};
+use crate::unpack::{Image, LayerLocation, PullProgress};
 
 /// Timeout for a container registry that sends nothing.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -27,7 +27,7 @@ const DOWNLOAD_BACKOFF: Backoff = Backoff::from_millis(500, 4_000);
 
 /// The settings for pulling container images from registries.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Registry {
+pub struct RegistrySettings {
     /// The registry prefix for container image names without a `/`, as in `docker.io/library`.
     pub short_names: String,
     /// The user name and password for a container registry that requires a login.
@@ -40,10 +40,10 @@ pub struct Registry {
 /// # Errors
 /// [`ImageError::Name`], [`ImageError::Registry`], [`ImageError::Io`].
 pub async fn pull(
-    registry: &Registry,
+    registry: &RegistrySettings,
     name: &str,
     folder: &Path,
-    progress: &mut (dyn FnMut(Progress) + Send),
+    progress: &mut (dyn FnMut(PullProgress) + Send),
 ) -> Result<Image, ImageError> {
     let image = reference(registry, name)?;
     quorate_tls::install_provider();
@@ -58,27 +58,27 @@ pub async fn pull(
         Some((user, password)) => RegistryAuth::Basic(user.clone(), password.clone()),
         None => RegistryAuth::Anonymous,
     };
-    let mut tries = Tries::default();
+    let mut tries = RetryCounter::default();
     let (manifest, digest) = loop {
         match client.pull_image_manifest(&image, &login).await {
             Ok(found) => break found,
-            Err(error) if tries.goes_on(&error).await => {}
+            Err(error) if tries.should_retry(&error).await => {}
             Err(error) => return Err(refusal(&image, &error)),
         }
     };
     let mut layers = Vec::new();
     for (at, described) in manifest.layers.iter().enumerate() {
         let file = folder.join(hex_of(&described.digest)?);
-        let layer = Layer::in_file(described, file);
+        let layer = LayerLocation::in_file(described, file);
         let mut fetched = |bytes| {
-            progress(Progress::Fetched {
+            progress(PullProgress::Fetched {
                 layer: at + 1,
                 of: manifest.layers.len(),
                 bytes,
                 size: layer.size,
             });
         };
-        let mut download = Download {
+        let mut download = LayerDownload {
             client: &client,
             image: &image,
             described,
@@ -96,29 +96,29 @@ pub async fn pull(
 }
 
 /// The download of one image layer into its file.
-struct Download<'a> {
+struct LayerDownload<'a> {
     client: &'a Client,
     image: &'a Reference,
     described: &'a OciDescriptor,
-    layer: &'a Layer,
+    layer: &'a LayerLocation,
     /// Bytes of the layer downloaded so far.
     bytes: u64,
 }
 
-impl Download<'_> {
+impl LayerDownload<'_> {
     /// Downloads the layer. Resumes after an interruption, as long as attempts make progress.
     async fn finish(&mut self, fetched: &mut (dyn FnMut(u64) + Send)) -> Result<(), ImageError> {
         let mut file = File::create(&self.layer.file)
             .await
             .map_err(self.unwritten())?;
-        let mut tries = Tries::default();
+        let mut tries = RetryCounter::default();
         let mut bytes_most = 0;
         while let Err(error) = self.fetch_rest(&mut file, fetched).await? {
             if self.bytes > bytes_most {
-                (tries, bytes_most) = (Tries::default(), self.bytes);
+                (tries, bytes_most) = (RetryCounter::default(), self.bytes);
             }
             // An error after the container image layer's last byte means a digest mismatch, which resuming cannot fix.
-            if self.bytes >= self.layer.size || !tries.goes_on(&error).await {
+            if self.bytes >= self.layer.size || !tries.should_retry(&error).await {
                 return Err(refusal(self.image, &error));
             }
         }
@@ -178,11 +178,11 @@ impl Download<'_> {
 
 /// Counts the consecutive failed download attempts.
 #[derive(Default)]
-struct Tries(u32);
+struct RetryCounter(u32);
 
-impl Tries {
+impl RetryCounter {
     /// Whether to retry a download after this error. If so, waits for the backoff first.
-    async fn goes_on(&mut self, error: &OciDistributionError) -> bool {
+    async fn should_retry(&mut self, error: &OciDistributionError) -> bool {
         let may_pass = match error {
             OciDistributionError::RequestError(_) | OciDistributionError::IoError(_) => true,
             OciDistributionError::ServerError { code, .. } => *code >= 500,
@@ -204,7 +204,7 @@ fn refusal(image: &Reference, error: &OciDistributionError) -> ImageError {
     }
 }
 
-fn reference(registry: &Registry, name: &str) -> Result<Reference, ImageError> {
+fn reference(registry: &RegistrySettings, name: &str) -> Result<Reference, ImageError> {
     let full = match name.contains('/') {
         true => name.to_owned(),
         false => format!("{}/{name}", registry.short_names.trim_end_matches('/')),
@@ -247,7 +247,7 @@ mod tests {
 
     #[test]
     fn short_names_are_completed_and_full_ones_taken() {
-        let registry = Registry {
+        let registry = RegistrySettings {
             short_names: String::from("docker.io/library"),
             login: None,
         };

@@ -24,7 +24,7 @@ const OPAQUE: &str = ".wh..wh..opq";
 const LINKS_MAX: usize = 40;
 
 /// The folder into which a container image's layers are unpacked, with the state of the unpacking.
-pub(crate) struct Tree {
+pub(crate) struct UnpackFolder {
     root: PathBuf,
     /// Folder permissions, applied only after the container image's last layer, since some would forbid writing.
     modes: BTreeMap<PathBuf, u32>,
@@ -32,11 +32,11 @@ pub(crate) struct Tree {
     fresh: BTreeSet<PathBuf>,
 }
 
-impl Tree {
+impl UnpackFolder {
     /// Creates the empty folder to unpack layers into.
-    pub(crate) fn make(root: &Path) -> Result<Tree, ImageError> {
+    pub(crate) fn make(root: &Path) -> Result<UnpackFolder, ImageError> {
         make_folder(root).map_err(ImageError::io(format!("make {}", root.display())))?;
-        Ok(Tree {
+        Ok(UnpackFolder {
             root: root.to_path_buf(),
             modes: BTreeMap::new(),
             fresh: BTreeSet::new(),

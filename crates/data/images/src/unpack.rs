@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use flate2::read::MultiGzDecoder;
 use oci_client::manifest::OciDescriptor;
 
-use crate::checked::Checked;
+use crate::digest_reader::DigestReader;
 use crate::error::ImageError;
-use crate::tree::Tree;
+use crate::tree::UnpackFolder;
 
 /// A container image whose layers are on this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,12 +18,12 @@ pub struct Image {
     pub name: String,
     /// The digest of the container image's manifest, which lists its layers' digests.
     pub digest: String,
-    pub(crate) layers: Vec<Layer>,
+    pub(crate) layers: Vec<LayerLocation>,
 }
 
 /// The location of a container image layer's bytes on this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Layer {
+pub(crate) struct LayerLocation {
     pub(crate) digest: String,
     pub(crate) file: PathBuf,
     pub(crate) offset: u64,
@@ -32,7 +32,7 @@ pub(crate) struct Layer {
 
 /// Progress of pulling or unpacking a container image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Progress {
+pub enum PullProgress {
     /// More bytes of a container image's layer were downloaded from the registry.
     Fetched {
         /// The number of the container image's layer, counted from 1.
@@ -53,10 +53,10 @@ pub enum Progress {
     },
 }
 
-impl Layer {
+impl LayerLocation {
     /// A container image layer that is stored in a file of its own.
-    pub(crate) fn in_file(described: &OciDescriptor, file: PathBuf) -> Layer {
-        Layer {
+    pub(crate) fn in_file(described: &OciDescriptor, file: PathBuf) -> LayerLocation {
+        LayerLocation {
             digest: described.digest.clone(),
             file,
             offset: 0,
@@ -81,18 +81,18 @@ impl Layer {
 pub fn unpack(
     image: &Image,
     folder: &Path,
-    progress: &mut dyn FnMut(Progress),
+    progress: &mut dyn FnMut(PullProgress),
 ) -> Result<(), ImageError> {
-    let mut tree = Tree::make(folder)?;
+    let mut tree = UnpackFolder::make(folder)?;
     for (at, layer) in image.layers.iter().enumerate() {
-        progress(Progress::Unpacking {
+        progress(PullProgress::Unpacking {
             layer: at + 1,
             of: image.layers.len(),
         });
         // Detect the compression by its magic bytes: media types differ among image builders.
         let mut start = [0; 4];
         let known = layer.read()?.read(&mut start).unwrap_or(0);
-        let mut bytes = Checked::new(layer.read()?);
+        let mut bytes = DigestReader::new(layer.read()?);
         let unpacked = match &start[..known] {
             [0x1f, 0x8b, ..] => tree.apply(MultiGzDecoder::new(&mut bytes)),
             [0x28, 0xb5, 0x2f, 0xfd] => match zstd::Decoder::new(&mut bytes) {

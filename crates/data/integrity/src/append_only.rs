@@ -14,7 +14,7 @@ const MANIFEST: &str = "appendonly.aof.manifest";
 
 /// The first bytes of a file, by their number and their CRC-32C.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Prefix {
+struct FilePrefixChecksum {
     bytes: u64,
     checksum: u32,
 }
@@ -24,18 +24,18 @@ struct Prefix {
 pub struct AppendOnlyExtent {
     /// The number of the base file, which each rewrite raises.
     base: u64,
-    files: BTreeMap<String, Prefix>,
+    files: BTreeMap<String, FilePrefixChecksum>,
 }
 
 /// The files that a server would load.
-struct Manifest {
+struct AofManifest {
     base: u64,
     files: Vec<String>,
 }
 
-impl Manifest {
-    fn read(folder: &Path) -> io::Result<Manifest> {
-        let mut manifest = Manifest {
+impl AofManifest {
+    fn read(folder: &Path) -> io::Result<AofManifest> {
+        let mut manifest = AofManifest {
             base: 0,
             files: Vec::new(),
         };
@@ -68,9 +68,9 @@ impl Manifest {
     }
 }
 
-impl Prefix {
+impl FilePrefixChecksum {
     /// This prefix with the file's next bytes, up to a length of `bytes_max`.
-    fn extended(mut self, mut file: &File, bytes_max: u64) -> io::Result<Prefix> {
+    fn extended(mut self, mut file: &File, bytes_max: u64) -> io::Result<FilePrefixChecksum> {
         file.seek(SeekFrom::Start(self.bytes))?;
         let mut rest =
             BufReader::with_capacity(1 << 18, file.take(bytes_max.saturating_sub(self.bytes)));
@@ -97,7 +97,7 @@ impl AppendOnlyExtent {
     /// # Errors
     /// If a file cannot be read, as while a rewrite replaces it.
     pub fn advanced(&self, folder: &Path) -> io::Result<AppendOnlyExtent> {
-        let manifest = Manifest::read(folder)?;
+        let manifest = AofManifest::read(folder)?;
         let mut next = self.clone();
         if manifest.base > self.base {
             next.base = manifest.base;
@@ -118,7 +118,7 @@ impl AppendOnlyExtent {
     /// Why a stopped server would not load all that this extent covers; none if it would. Blocks.
     #[must_use]
     pub fn damage_in(&self, folder: &Path) -> Option<String> {
-        let manifest = match Manifest::read(folder) {
+        let manifest = match AofManifest::read(folder) {
             Ok(manifest) => manifest,
             Err(error) => {
                 return Some(format!(
@@ -131,7 +131,7 @@ impl AppendOnlyExtent {
                 return (manifest.base <= self.base).then(|| format!("{MANIFEST} lacks {name}"));
             }
             let found = open(&folder.join(name))
-                .and_then(|file| Prefix::default().extended(&file, known.bytes));
+                .and_then(|file| FilePrefixChecksum::default().extended(&file, known.bytes));
             match found {
                 Ok(found) if found == *known => None,
                 Ok(found) if found.bytes < known.bytes => Some(format!(

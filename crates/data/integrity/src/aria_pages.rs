@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::pages::{BadPage, PageFault, is_zero};
+use crate::page_scrubber::{BadPage, PageFault, is_zero};
 
 const PAGE_BYTES: usize = 8_192;
 const TABLES: [&str; 9] = [

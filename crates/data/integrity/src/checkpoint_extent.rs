@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::page_scrubber::{BadPage, PageFault, files_below};
 use crate::page_versions::{Checkpoint, commits_in, is_status_file, logged_files, position_of};
-use crate::pages::{BadPage, PageFault, files_below};
 use crate::postgres_pages::PAGE_BYTES;
 
 pub(crate) const PREPARED_FOLDER: &str = "pg_twophase";
@@ -46,7 +46,7 @@ pub struct CheckpointExtent {
 
 /// How much a verification reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ExtentCheck {
+pub enum ExtentCheckDepth {
     /// The lengths of the tables, and the newest commits. This is quick enough for a failover.
     Lengths,
     /// Also one page of each table, and all commits.
@@ -105,12 +105,12 @@ impl DurablePage {
         Ok(None)
     }
 
-    fn is_in(self, path: &Path, check: ExtentCheck) -> io::Result<bool> {
+    fn is_in(self, path: &Path, check: ExtentCheckDepth) -> io::Result<bool> {
         Ok(match check {
-            ExtentCheck::Lengths => {
+            ExtentCheckDepth::Lengths => {
                 fs::symlink_metadata(path)?.len() / PAGE_BYTES as u64 > self.number
             }
-            ExtentCheck::Pages => read_position(&open(path)?, self.number)? >= self.position,
+            ExtentCheckDepth::Pages => read_position(&open(path)?, self.number)? >= self.position,
         })
     }
 }
@@ -191,15 +191,15 @@ impl CheckpointExtent {
         Ok(next)
     }
 
-    /// The files that lack something of this extent. The WAL since may account for that: see [`RemovalSearch`](crate::RemovalSearch).
+    /// The files that lack something of this extent. The WAL since may account for that: see [`WalRemovalSearch`](crate::WalRemovalSearch).
     /// Blocks.
     ///
     /// # Errors
     /// If a file cannot be read.
-    pub fn losses(&self, data: &Path, check: ExtentCheck) -> io::Result<Vec<BadPage>> {
+    pub fn losses(&self, data: &Path, check: ExtentCheckDepth) -> io::Result<Vec<BadPage>> {
         let mut lost = BTreeMap::new();
         let newest = self.commits.iter().rev();
-        for (file, commits) in newest.take(if check == ExtentCheck::Lengths {
+        for (file, commits) in newest.take(if check == ExtentCheckDepth::Lengths {
             1
         } else {
             usize::MAX
@@ -273,7 +273,7 @@ mod tests {
         (folder, extent)
     }
 
-    fn lost(extent: &CheckpointExtent, data: &Path, check: ExtentCheck) -> Vec<PathBuf> {
+    fn lost(extent: &CheckpointExtent, data: &Path, check: ExtentCheckDepth) -> Vec<PathBuf> {
         let lost = extent.losses(data, check).unwrap();
         lost.into_iter().map(|bad| bad.file).collect()
     }
@@ -289,7 +289,7 @@ mod tests {
             (&[10, 15, 30], false, true),
         ] {
             write_table(folder.path(), positions);
-            let found = [ExtentCheck::Lengths, ExtentCheck::Pages]
+            let found = [ExtentCheckDepth::Lengths, ExtentCheckDepth::Pages]
                 .map(|check| !lost(&extent, folder.path(), check).is_empty());
             assert_eq!(found, [by_length, by_page], "{positions:?}");
         }
@@ -300,7 +300,7 @@ mod tests {
         let (folder, extent) = folder();
         fs::remove_file(folder.path().join(TABLE)).unwrap();
         assert_eq!(
-            lost(&extent, folder.path(), ExtentCheck::Lengths),
+            lost(&extent, folder.path(), ExtentCheckDepth::Lengths),
             [Path::new(TABLE)]
         );
     }
@@ -318,7 +318,7 @@ mod tests {
             fs::write(folder.path().join(file), content).unwrap();
             let expected = Vec::from_iter(is_lost.then(|| PathBuf::from(file)));
             assert_eq!(
-                lost(&extent, folder.path(), ExtentCheck::Lengths),
+                lost(&extent, folder.path(), ExtentCheckDepth::Lengths),
                 expected,
                 "{content:?}"
             );

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use crate::log_scan::{big_endian, ends_with_checksum};
-use crate::pages::{PageCheck, PageFormat, files_below, is_zero};
+use crate::page_scrubber::{PageCheck, PageFormat, files_below, is_zero};
 
 pub(crate) const PAGE_BYTES: usize = 16_384;
 /// Where each page has its own number. The checksum does not depend on the page's place.

@@ -14,7 +14,7 @@ use crate::checkpoint_extent::{absent_as_none, open};
 use crate::doublewrite::checkpointed_pages;
 use crate::innodb_pages::{InnodbPages, PAGE_BYTES};
 use crate::log_scan::big_endian;
-use crate::pages::{BadPage, PageFault, PageFormat};
+use crate::page_scrubber::{BadPage, PageFault, PageFormat};
 
 /// This many pages are sampled at a file's start, at its end, and in between.
 const SAMPLED_PAGES: u64 = 16;
@@ -47,7 +47,7 @@ impl PageHeader {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-struct TableVersion {
+struct TablePageLsns {
     /// It changes whenever a page is allocated or freed.
     first: PageHeader,
     newest: PageHeader,
@@ -55,8 +55,8 @@ struct TableVersion {
     changed_at: i64,
 }
 
-impl TableVersion {
-    fn read(path: &Path, known: Option<TableVersion>) -> io::Result<Option<TableVersion>> {
+impl TablePageLsns {
+    fn read(path: &Path, known: Option<TablePageLsns>) -> io::Result<Option<TablePageLsns>> {
         let found = fs::symlink_metadata(path)?;
         let changed_at = found.mtime() * 1_000_000_000 + found.mtime_nsec();
         if known.is_some_and(|known| known.changed_at == changed_at) {
@@ -84,7 +84,7 @@ impl TableVersion {
         }
         // The server may not have synced these pages yet.
         file.sync_data()?;
-        Ok(Some(TableVersion {
+        Ok(Some(TablePageLsns {
             first,
             newest,
             changed_at,
@@ -110,28 +110,28 @@ impl TableVersion {
 
 /// The durable versions of a data folder's tables.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct InnodbVersions {
+pub struct InnodbTableLsns {
     /// The folder's inode. Another copy of the database has the same tablespaces, with other LSNs.
     folder: u64,
-    tables: BTreeMap<PathBuf, TableVersion>,
+    tables: BTreeMap<PathBuf, TablePageLsns>,
 }
 
-impl InnodbVersions {
+impl InnodbTableLsns {
     /// The versions now. A table that has gone back keeps its record. Blocks.
     ///
     /// # Errors
     /// If a file cannot be read.
-    pub fn advanced(&self, data: &Path) -> io::Result<InnodbVersions> {
+    pub fn advanced(&self, data: &Path) -> io::Result<InnodbTableLsns> {
         let (folder, mut tables) = (fs::metadata(data)?.ino(), BTreeMap::new());
         for file in InnodbPages.files(data)? {
             if file.extension().is_some_and(|it| it == "ibd") {
                 let known = self.tables.get(&file).filter(|_| folder == self.folder);
                 let version =
-                    absent_as_none(TableVersion::read(&data.join(&file), known.copied()))?;
+                    absent_as_none(TablePageLsns::read(&data.join(&file), known.copied()))?;
                 tables.extend(version.flatten().map(|version| (file, version)));
             }
         }
-        Ok(InnodbVersions { folder, tables })
+        Ok(InnodbTableLsns { folder, tables })
     }
 
     /// The tables that are older than their record. Blocks.
@@ -184,7 +184,7 @@ mod tests {
             let folder = tempfile::tempdir().unwrap();
             let data = folder.path();
             write_table(data, 7, &[20, 10, 30]);
-            let versions = InnodbVersions::default().advanced(data).unwrap();
+            let versions = InnodbTableLsns::default().advanced(data).unwrap();
             write_table(data, space, positions);
             for versions in [versions.advanced(data).unwrap(), versions] {
                 assert_eq!(

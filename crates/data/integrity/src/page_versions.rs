@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::pages::{BadPage, PageFault, PageFormat, aligned_chunk, files_below, open};
+use crate::page_scrubber::{BadPage, PageFault, PageFormat, aligned_chunk, files_below, open};
 use crate::postgres_pages::{PAGE_BYTES, PostgresPages, relation_files};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::checkpoint_extent::absent_as_none;
-use crate::pages::{PageCheck, PageFormat, files_below, is_zero};
+use crate::page_scrubber::{PageCheck, PageFormat, files_below, is_zero};
 
 pub(crate) const PAGE_BYTES: usize = 8_192;
 const PAGES_PER_FILE: u64 = 131_072;

@@ -7,7 +7,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use crate::LogScan;
+use crate::LogScanResult;
 use crate::checkpoint_extent::absent_as_none;
 use crate::log_scan::{big_endian, ends_with_checksum};
 
@@ -19,7 +19,7 @@ const CHUNK_BYTES: u64 = 1 << 20;
 ///
 /// # Errors
 /// If a file cannot be read.
-pub fn scan_redo(data: &Path) -> io::Result<Option<LogScan>> {
+pub fn scan_redo(data: &Path) -> io::Result<Option<LogScanResult>> {
     let folder = data.join("#innodb_redo");
     if folder.is_dir() {
         return scan_mysql(&folder);
@@ -68,7 +68,7 @@ impl ChunkedFile {
 }
 
 /// MariaDB's one file: a header, and a ring of mini-transactions that each end with a sequence bit and a checksum.
-struct Ring {
+struct MariadbRedoRing {
     file: ChunkedFile,
     first_lsn: u64,
     capacity: u64,
@@ -77,7 +77,7 @@ struct Ring {
 const RING_AT: u64 = 12_288;
 const WRITE_BYTES_MAX: u64 = 4_096;
 
-fn scan_mariadb(file: File) -> io::Result<Option<LogScan>> {
+fn scan_mariadb(file: File) -> io::Result<Option<LogScanResult>> {
     let mut file = ChunkedFile::new(file)?;
     let header = file.intact(0, 512)?.filter(|it| it.starts_with(b"Phys"));
     let Some(first_lsn) = header.map(|header| big_endian(&header[8..16])) else {
@@ -91,7 +91,7 @@ fn scan_mariadb(file: File) -> io::Result<Option<LogScan>> {
     let Some(mut end) = checkpoint.filter(|lsn| *lsn >= first_lsn && capacity > 0) else {
         return Ok(None);
     };
-    let mut ring = Ring {
+    let mut ring = MariadbRedoRing {
         file,
         first_lsn,
         capacity,
@@ -110,10 +110,10 @@ fn scan_mariadb(file: File) -> io::Result<Option<LogScan>> {
             break;
         }
     }
-    Ok(Some(LogScan { end, has_hole }))
+    Ok(Some(LogScanResult { end, has_hole }))
 }
 
-impl Ring {
+impl MariadbRedoRing {
     fn from(&mut self, lsn: u64) -> io::Result<&[u8]> {
         self.file
             .from(RING_AT + (lsn - self.first_lsn) % self.capacity)
@@ -200,7 +200,7 @@ fn read_headers(folder: &Path) -> io::Result<(RedoFiles, Option<u64>)> {
 }
 
 /// MySQL's files: each has a header, and blocks that carry their number, their used length and a checksum.
-fn scan_mysql(folder: &Path) -> io::Result<Option<LogScan>> {
+fn scan_mysql(folder: &Path) -> io::Result<Option<LogScanResult>> {
     let (mut files, Some(checkpoint)) = read_headers(folder)? else {
         return Ok(None);
     };
@@ -230,7 +230,7 @@ fn scan_mysql(folder: &Path) -> io::Result<Option<LogScan>> {
     }
     // At a block's boundary, the server reports the position after the next header.
     let end = block + last.unwrap_or(0).max(12);
-    Ok(Some(LogScan { end, has_hole }))
+    Ok(Some(LogScanResult { end, has_hole }))
 }
 
 #[cfg(test)]

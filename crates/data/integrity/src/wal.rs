@@ -7,7 +7,7 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::PathBuf;
 
-use crate::{LogScan, RemovalSearch};
+use crate::{LogScanResult, WalRemovalSearch};
 
 const PAGE_BYTES: u64 = 8_192;
 const SHORT_HEADER_BYTES: u64 = 24;
@@ -27,10 +27,10 @@ pub struct WalFiles<'a> {
     /// The bytes that were read last, and their position.
     chunk: Vec<u8>,
     chunk_at: Option<u64>,
-    search: Option<&'a mut RemovalSearch>,
+    search: Option<&'a mut WalRemovalSearch>,
 }
 
-struct Record {
+struct WalRecordBounds {
     at: u64,
     previous: u64,
     /// Where the next record would begin.
@@ -51,7 +51,7 @@ impl<'a> WalFiles<'a> {
 
     /// Has the scan hand the intact records to a search, if there is one. It then looks for no hole.
     #[must_use]
-    pub fn with_search(self, search: Option<&'a mut RemovalSearch>) -> WalFiles<'a> {
+    pub fn with_search(self, search: Option<&'a mut WalRemovalSearch>) -> WalFiles<'a> {
         WalFiles { search, ..self }
     }
 
@@ -59,7 +59,7 @@ impl<'a> WalFiles<'a> {
     ///
     /// # Errors
     /// If a file cannot be read. One that is missing or short only ends the log.
-    pub fn scan(&mut self, start: u64) -> io::Result<LogScan> {
+    pub fn scan(&mut self, start: u64) -> io::Result<LogScanResult> {
         let (mut end, mut last) = (start, None);
         while let Some(record) = self.record(end)? {
             if last.is_some_and(|last| record.previous != last) {
@@ -67,7 +67,7 @@ impl<'a> WalFiles<'a> {
             }
             (end, last) = (record.end, Some(record.at));
         }
-        Ok(LogScan {
+        Ok(LogScanResult {
             has_hole: self.search.is_none() && self.has_record_beyond(end)?,
             end: reported_end(end),
         })
@@ -131,7 +131,7 @@ impl<'a> WalFiles<'a> {
     }
 
     /// The record at a position, if it is whole and its checksum is right.
-    fn record(&mut self, mut at: u64) -> io::Result<Option<Record>> {
+    fn record(&mut self, mut at: u64) -> io::Result<Option<WalRecordBounds>> {
         let segment_bytes = self.segment_bytes;
         let mut header = [0; RECORD_HEADER_BYTES];
         let (mut begins, mut length, mut read, mut sum) = (at, 0, 0, 0);
@@ -164,7 +164,7 @@ impl<'a> WalFiles<'a> {
             let (of_header, body) = part.split_at(unread_header.len().min(part.len()));
             unread_header[..of_header.len()].copy_from_slice(of_header);
             sum = crc32c::crc32c_append(sum, body);
-            if is_searched && RemovalSearch::is_relevant(header[17]) {
+            if is_searched && WalRemovalSearch::is_relevant(header[17]) {
                 kept.extend_from_slice(body);
             }
             read += part.len();
@@ -176,7 +176,7 @@ impl<'a> WalFiles<'a> {
             search.take_record(header[17], header[16], &kept);
         }
         let switches = header[16] & 0xF0 == SWITCH && header[17] == 0;
-        Ok(is_intact.then(|| Record {
+        Ok(is_intact.then(|| WalRecordBounds {
             at: begins,
             previous: native(&header[8..16]),
             end: at.next_multiple_of(if switches { segment_bytes } else { 8 }),

@@ -22,7 +22,7 @@ const GLOBAL_TABLESPACE: u32 = 1664;
 
 /// A search of the WAL for the removal of some files.
 #[derive(Debug, Default)]
-pub struct RemovalSearch {
+pub struct WalRemovalSearch {
     by_relation: BTreeMap<[u8; 12], Vec<PathBuf>>,
     by_database: BTreeMap<[u8; 4], Vec<PathBuf>>,
     by_transaction: BTreeMap<[u8; 4], PathBuf>,
@@ -45,11 +45,11 @@ fn numbers_of(file: &Path) -> Option<(u32, u32, Option<u32>)> {
     Some((tablespace, database, name.split('.').next()?.parse().ok()))
 }
 
-impl RemovalSearch {
+impl WalRemovalSearch {
     /// A search for these files, which are relative to the data folder.
     #[must_use]
-    pub fn of(files: &[PathBuf]) -> RemovalSearch {
-        let mut search = RemovalSearch::default();
+    pub fn of(files: &[PathBuf]) -> WalRemovalSearch {
+        let mut search = WalRemovalSearch::default();
         for file in files {
             if is_status_file(file) {
                 search.statuses.push(file.clone());
@@ -146,7 +146,7 @@ mod tests {
             (COMMIT_LOG, TRUNCATES_COMMIT_LOG, &[], &files[3..4]),
             (TRANSACTION, 0xB0, &[0x2F0], &files[4..]),
         ] {
-            let mut search = RemovalSearch::of(&files);
+            let mut search = WalRemovalSearch::of(&files);
             let body = [255]
                 .into_iter()
                 .chain(numbers.iter().flat_map(|it| it.to_ne_bytes()));

@@ -10,9 +10,9 @@ use crate::admin::{identifier, literal};
 use crate::flavour::Flavour;
 use crate::password::{NATIVE, PasswordHash, password_hash, sha2_hash};
 use crate::procedures::make_procedures;
-use crate::running::RunningMysql;
+use crate::read_only::UNLOGGED;
+use crate::running_server::RunningMysql;
 use crate::time_zones::load_time_zones;
-use crate::writes::UNLOGGED;
 
 /// The server's error code for a password that violates the password policy.
 const NOT_VALID_PASSWORD: u16 = 1819;
@@ -48,7 +48,7 @@ const SUPERUSER_ROLE: &str = "rds_superuser_role";
 
 /// A cluster's initial accounts and database.
 #[derive(Debug, Clone)]
-pub struct Bootstrap {
+pub struct BootstrapSettings {
     /// The master user's name.
     pub master_user: String,
     /// The hash of the master user's password.
@@ -63,7 +63,7 @@ pub struct Bootstrap {
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
-pub async fn bootstrap(server: &RunningMysql, want: &Bootstrap) -> Result<(), EngineError> {
+pub async fn bootstrap(server: &RunningMysql, want: &BootstrapSettings) -> Result<(), EngineError> {
     let run = |doing: &'static str, sql: String| async move { server.run(doing, &sql).await };
     if server.flavour() == Flavour::Mariadb {
         // Remove the local accounts that `mariadb-install-db` creates. Our administrator account replaces them.
@@ -132,7 +132,7 @@ pub(crate) async fn make_certified(
         .await
     {
         Err(error) if error.mysql_code() == Some(NOT_VALID_PASSWORD) => {
-            for sql in past_policy(server, &account, &require)? {
+            for sql in bypass_password_policy(server, &account, &require)? {
                 server.run(DOING, &sql).await?;
             }
         }
@@ -148,7 +148,7 @@ pub(crate) async fn make_certified(
 
 /// The statements that create a passwordless account even if users have installed a password policy. A policy validates neither a
 /// hash nor a direct change of the table. The account gets its name last, so that one of that name is always complete.
-fn past_policy(
+fn bypass_password_policy(
     server: &RunningMysql,
     account: &str,
     require: &str,
@@ -179,7 +179,7 @@ fn past_policy(
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
-pub async fn keep_up(server: &RunningMysql, master_user: &str) -> Result<(), EngineError> {
+pub async fn run_migrations(server: &RunningMysql, master_user: &str) -> Result<(), EngineError> {
     make_procedures(server).await?;
     match server.flavour() {
         Flavour::Mysql => make_superuser_role(server).await?,

@@ -7,9 +7,9 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use nix::fcntl::OFlag;
-use quorate_engines::{Activity, EngineError, IoTime};
+use quorate_engines::{EngineError, IoTime, ServerActivityStats};
 
-use crate::running::RunningMysql;
+use crate::running_server::RunningMysql;
 use crate::standby::USER_PREFIX;
 use crate::{ADMIN_USER, REPLICATION_USER};
 
@@ -19,7 +19,7 @@ const STATUS: &str = "SHOW GLOBAL STATUS WHERE variable_name IN ('Connections', 
 /// variables.
 const INNODB: &str = "SELECT name, CAST(count AS CHAR) FROM information_schema.innodb_metrics WHERE name IN ('lock_deadlocks', 'trx_rseg_history_len')";
 
-pub(crate) async fn read(server: &RunningMysql) -> Result<Activity, EngineError> {
+pub(crate) async fn read(server: &RunningMysql) -> Result<ServerActivityStats, EngineError> {
     let users = format!(
         "SELECT COUNT(*), COUNT(info), COUNT(IF(state LIKE 'Waiting for%lock', 1, NULL)) FROM information_schema.processlist
          WHERE user NOT IN ('{ADMIN_USER}', '{REPLICATION_USER}', 'system user', 'unauthenticated user', 'event_scheduler') AND user NOT LIKE '{USER_PREFIX}%'"
@@ -40,7 +40,7 @@ pub(crate) async fn read(server: &RunningMysql) -> Result<Activity, EngineError>
     let [read_time, write_time] = quorate_engines::blocking(move || io_totals(&file))
         .await
         .map_err(EngineError::io(DOING))?;
-    Ok(Activity {
+    Ok(ServerActivityStats {
         read_time,
         write_time,
         received_bytes: figure("Bytes_received"),
@@ -60,7 +60,7 @@ pub(crate) async fn read(server: &RunningMysql) -> Result<Activity, EngineError>
         page_bytes: sum(&["Innodb_page_size"]),
         writes: figure("Innodb_pages_written"),
         history_length: figure("Innodb_history_list_length").or(figure("trx_rseg_history_len")),
-        ..Activity::default()
+        ..ServerActivityStats::default()
     })
 }
 

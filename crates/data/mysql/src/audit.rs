@@ -1,11 +1,11 @@
 //! The server's audit plugin, which writes `ROOT/log/audit.log`.
 
 use quorate_engines::EngineError;
-use quorate_engines::logs::EngineLog;
+use quorate_engines::logs::EngineLogKind;
 
 use crate::admin::literal;
 use crate::flavour::Flavour;
-use crate::running::RunningMysql;
+use crate::running_server::RunningMysql;
 
 const DOING: &str = "set the audit plugin";
 
@@ -29,7 +29,7 @@ pub async fn set_audit(
     };
     let install = "INSTALL PLUGIN IF NOT EXISTS server_audit SONAME 'server_audit'";
     server.run(DOING, install).await?;
-    let file = EngineLog::Audit.below(server.paths().home());
+    let file = EngineLogKind::Audit.below(server.paths().home());
     let file = literal(&file.to_string_lossy())?;
     server
         .run(

@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 
 use quorate_engines::{BackupPipe, EngineError, blocking, write_behind};
 
-use crate::copy::{CopyPlace, add_log, drop_old_log, remove_files};
+use crate::copy::{CopyDestination, add_log, drop_old_log, remove_files};
 use crate::flavour::Flavour;
 use crate::install::MysqlInstall;
 use crate::mbstream;
-use crate::running::RunningMysql;
+use crate::running_server::RunningMysql;
 use crate::server::MysqlServer;
 use crate::tools::{option, run, run_beside};
 
@@ -33,7 +33,7 @@ impl MysqlInstall {
 
 /// A backup that mariadb-backup is streaming.
 #[derive(Debug)]
-pub struct CopyStream {
+pub struct BackupStream {
     stream: File,
     /// The server's data folder. The next field is the folder for the backup's files that are not streamed.
     from: PathBuf,
@@ -41,7 +41,7 @@ pub struct CopyStream {
     keeps_log: bool,
 }
 
-impl CopyStream {
+impl BackupStream {
     /// Passes each InnoDB tablespace to `store`. Returns the folder that holds all other files of the backup. Blocks.
     ///
     /// # Errors
@@ -67,11 +67,11 @@ impl RunningMysql {
     /// [`EngineError::Io`]; of the future also [`EngineError::Tool`].
     pub fn stream_copy(
         &self,
-        to: CopyPlace,
-    ) -> Result<(impl Future<Output = Result<(), EngineError>>, CopyStream), EngineError> {
+        to: CopyDestination,
+    ) -> Result<(impl Future<Output = Result<(), EngineError>>, BackupStream), EngineError> {
         let paths = to.server.paths();
         let (pipe, stream) = BackupPipe::open(paths.root(), &to.server.host().account)?;
-        let stream = CopyStream {
+        let stream = BackupStream {
             stream,
             from: self.paths().data(),
             rest: paths.data(),

@@ -7,8 +7,8 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
-use crate::domains;
-use crate::external::Fields;
+use crate::external_source::EventFieldCursor;
+use crate::gtid_domains;
 use crate::gtid_set::GtidSet;
 
 pub(crate) const MAGIC: [u8; 4] = [0xfe, b'b', b'i', b'n'];
@@ -92,9 +92,9 @@ pub(crate) fn start_of_stream(file_number: usize) -> Vec<u8> {
 
 /// The GTIDs that were logged before a binlog file.
 pub(crate) fn previous(path: &Path) -> io::Result<GtidSet> {
-    let mut log = LogReader::open(path)?;
+    let mut log = BinlogReader::open(path)?;
     while let Some(event) = log.next_event()? {
-        if let Event::Previous(before) = event {
+        if let BinlogEventKind::Previous(before) = event {
             return Ok(before);
         }
     }
@@ -107,7 +107,7 @@ pub(crate) fn end_of(data: &Path, set: &GtidSet) -> io::Result<(String, u64)> {
     for name in log_files(data)?.into_iter().rev() {
         let file = data.join(&name);
         if set.covers(&previous(&file)?) {
-            let mut log = LogReader::open(&file)?;
+            let mut log = BinlogReader::open(&file)?;
             log.seek_beyond(set)?;
             return Ok((name, log.position()));
         }
@@ -120,8 +120,11 @@ pub(crate) fn end_of(data: &Path, set: &GtidSet) -> io::Result<(String, u64)> {
 /// The oldest binlog file that MariaDB's crash recovery reads, by the checkpoint event at the start of `path`. MySQL reads only
 /// the last file.
 pub(crate) fn first_for_recovery(path: &Path) -> io::Result<Option<String>> {
-    let mut log = LogReader::open(path)?;
-    while let Some(Event::Format { .. } | Event::Previous(_) | Event::Note) = log.next_event()? {
+    let mut log = BinlogReader::open(path)?;
+    while let Some(
+        BinlogEventKind::Format { .. } | BinlogEventKind::Previous(_) | BinlogEventKind::Note,
+    ) = log.next_event()?
+    {
         if log.read[4] == MARIADB_CHECKPOINT {
             let mut body = log.body()?;
             let name = body.number(4).and_then(|bytes| body.bytes(bytes));
@@ -131,9 +134,8 @@ pub(crate) fn first_for_recovery(path: &Path) -> io::Result<Option<String>> {
     Ok(None)
 }
 
-/// The kind of a binlog event.
 #[derive(Debug)]
-pub(crate) enum Event {
+pub(crate) enum BinlogEventKind {
     /// The format description event that starts each file.
     Format {
         /// Whether the binlog file's in-use flag is set, which means that the server has not closed the file.
@@ -142,7 +144,7 @@ pub(crate) enum Event {
     /// The GTIDs that were logged before this binlog file.
     Previous(GtidSet),
     /// The first event of a transaction.
-    Begin(Transaction),
+    Begin(BinlogTransaction),
     /// A binlog event of a transaction, other than its first.
     Change,
     /// A control event, such as a rotation, stop or checkpoint.
@@ -151,7 +153,7 @@ pub(crate) enum Event {
 
 /// A transaction's GTID and time.
 #[derive(Debug)]
-pub(crate) struct Transaction {
+pub(crate) struct BinlogTransaction {
     /// The server that assigned the GTID, named as in a [`GtidSet`].
     pub(crate) server: String,
     pub(crate) number: u64,
@@ -161,7 +163,7 @@ pub(crate) struct Transaction {
 }
 
 /// A statement that is logged as text.
-pub(crate) struct Statement<'a> {
+pub(crate) struct BinlogStatement<'a> {
     /// The default database of the session that ran the statement.
     pub(crate) database: &'a [u8],
     pub(crate) text: &'a [u8],
@@ -170,7 +172,7 @@ pub(crate) struct Statement<'a> {
 }
 
 /// A reader of one binlog file. Only events that carry GTIDs are held in memory.
-pub(crate) struct LogReader {
+pub(crate) struct BinlogReader {
     file: BufReader<File>,
     length: u64,
     /// The file offset of the current binlog event. The next field is its end.
@@ -181,8 +183,8 @@ pub(crate) struct LogReader {
     unread: u64,
 }
 
-impl LogReader {
-    pub(crate) fn open(path: &Path) -> io::Result<LogReader> {
+impl BinlogReader {
+    pub(crate) fn open(path: &Path) -> io::Result<BinlogReader> {
         let file = File::open(path)?;
         let length = file.metadata()?.len();
         let mut file = BufReader::with_capacity(1 << 20, file);
@@ -191,7 +193,7 @@ impl LogReader {
         if magic != MAGIC {
             return Err(io::Error::other("it is not a binary log"));
         }
-        Ok(LogReader {
+        Ok(BinlogReader {
             file,
             length,
             at: 0,
@@ -209,7 +211,7 @@ impl LogReader {
     }
 
     /// Parses the current event as an SQL statement. None for other kinds of event.
-    pub(crate) fn statement(&mut self) -> io::Result<Option<Statement<'_>>> {
+    pub(crate) fn statement(&mut self) -> io::Result<Option<BinlogStatement<'_>>> {
         if self.read.get(4) != Some(&QUERY) {
             return Ok(None);
         }
@@ -217,7 +219,7 @@ impl LogReader {
     }
 
     /// For a relay log event that rotates the source's binlog: whether it rotates to the file `name`. None for other events.
-    pub(crate) fn turns_to(&mut self, name: &str) -> io::Result<Option<bool>> {
+    pub(crate) fn rotates_to(&mut self, name: &str) -> io::Result<Option<bool>> {
         if self.read.get(4) != Some(&ROTATE) {
             return Ok(None);
         }
@@ -248,14 +250,14 @@ impl LogReader {
     /// Whether the current relay log event began at this position of the source's binlog. None if the event has no position: since
     /// MariaDB 11.4 only a transaction's first and last events do.
     pub(crate) fn was_logged_at(&self, position: u64) -> Option<bool> {
-        let end = Fields(&self.read[END_AT..])
+        let end = EventFieldCursor(&self.read[END_AT..])
             .number(4)
             .filter(|end| *end != 0)?;
         Some((position + self.event_bytes()) % (1 << 32) == end)
     }
 
     /// Advances to the next binlog event. None at the end of the file, and at an event that a crash has truncated.
-    pub(crate) fn next_event(&mut self) -> io::Result<Option<Event>> {
+    pub(crate) fn next_event(&mut self) -> io::Result<Option<BinlogEventKind>> {
         let skipped = i64::try_from(std::mem::take(&mut self.unread)).map_err(io::Error::other)?;
         self.file.seek_relative(skipped)?;
         self.at = self.end;
@@ -264,7 +266,11 @@ impl LogReader {
         }
         self.read.resize(HEADER_BYTES, 0);
         self.file.read_exact(&mut self.read)?;
-        let number = |at: usize| Fields(&self.read[at..]).number(4).unwrap_or_default();
+        let number = |at: usize| {
+            EventFieldCursor(&self.read[at..])
+                .number(4)
+                .unwrap_or_default()
+        };
         let second = number(0);
         let kind = self.read[4];
         let bytes = number(9);
@@ -277,16 +283,16 @@ impl LogReader {
                 let in_use = self.read[FLAGS_AT] & IN_USE != 0;
                 // Clear the in-use flag: the event's checksum was computed without it.
                 self.read[FLAGS_AT] &= !IN_USE;
-                Some(Event::Format { in_use })
+                Some(BinlogEventKind::Format { in_use })
             }
-            MYSQL_GTID => mysql_transaction(self.body()?).map(Event::Begin),
-            MARIADB_GTID => mariadb_transaction(self.body()?, second).map(Event::Begin),
-            MYSQL_PREVIOUS => mysql_previous(self.body()?).map(Event::Previous),
-            MARIADB_PREVIOUS => mariadb_previous(self.body()?).map(Event::Previous),
+            MYSQL_GTID => mysql_transaction(self.body()?).map(BinlogEventKind::Begin),
+            MARIADB_GTID => mariadb_transaction(self.body()?, second).map(BinlogEventKind::Begin),
+            MYSQL_PREVIOUS => mysql_previous(self.body()?).map(BinlogEventKind::Previous),
+            MARIADB_PREVIOUS => mariadb_previous(self.body()?).map(BinlogEventKind::Previous),
             // Tagged GTIDs are not supported. Users lack the privilege to create them.
             MYSQL_TAGGED_GTID => None,
-            STOP | ROTATE | MARIADB_CHECKPOINT => Some(Event::Note),
-            _ => Some(Event::Change),
+            STOP | ROTATE | MARIADB_CHECKPOINT => Some(BinlogEventKind::Note),
+            _ => Some(BinlogEventKind::Change),
         };
         let unread = || io::Error::other(format!("its event at {} cannot be read", self.at));
         event.map(Some).ok_or_else(unread)
@@ -295,7 +301,8 @@ impl LogReader {
     /// Advances to the binlog's first transaction that is not in the GTID set. False if the complete events end before one.
     pub(crate) fn seek_beyond(&mut self, set: &GtidSet) -> io::Result<bool> {
         while let Some(event) = self.next_event()? {
-            if matches!(event, Event::Begin(begun) if !set.contains(&begun.server, begun.number)) {
+            if matches!(event, BinlogEventKind::Begin(begun) if !set.contains(&begun.server, begun.number))
+            {
                 return Ok(true);
             }
         }
@@ -308,15 +315,15 @@ impl LogReader {
         &mut self,
         end: u64,
         known: u64,
-        mut note: impl FnMut(&Statement<'_>),
+        mut note: impl FnMut(&BinlogStatement<'_>),
     ) -> io::Result<()> {
         let mut count = None;
         let mut is_new = true;
         while let Some(event) = self.next_event()? {
             match event {
                 _ if self.position() >= end => break,
-                Event::Previous(before) => count = Some(before.count()),
-                Event::Begin(begun) => {
+                BinlogEventKind::Previous(before) => count = Some(before.count()),
+                BinlogEventKind::Begin(begun) => {
                     // MariaDB numbers all transactions in one sequence, so the GTID gives the count. MySQL numbers each server's
                     // separately.
                     count = if begun.server == ONE_SEQUENCE {
@@ -326,7 +333,7 @@ impl LogReader {
                     };
                     is_new = count.is_none_or(|count| count > known);
                 }
-                Event::Change if is_new => self.statement()?.iter().for_each(&mut note),
+                BinlogEventKind::Change if is_new => self.statement()?.iter().for_each(&mut note),
                 _ => {}
             }
         }
@@ -351,36 +358,36 @@ impl LogReader {
         Ok(())
     }
 
-    fn body(&mut self) -> io::Result<Fields<'_>> {
+    fn body(&mut self) -> io::Result<EventFieldCursor<'_>> {
         let bytes = self.unread.min(BODY_BYTES_MAX);
         self.unread -= bytes;
         (&mut self.file).take(bytes).read_to_end(&mut self.read)?;
-        Ok(Fields(&self.read[HEADER_BYTES..]))
+        Ok(EventFieldCursor(&self.read[HEADER_BYTES..]))
     }
 }
 
-fn statement(mut body: Fields<'_>) -> Option<Statement<'_>> {
+fn statement(mut body: EventFieldCursor<'_>) -> Option<BinlogStatement<'_>> {
     let _thread_and_seconds = body.bytes(8)?;
     let database_bytes = body.number(1)?;
     let _error = body.number(2)?;
     let settings_bytes = body.number(2)?;
     // In a query event's status variables, both engines write the session flags first (key 0), then `sql_mode` (key 1).
     let sql_mode = match body.bytes(settings_bytes)? {
-        [0, _, _, _, _, 1, mode @ ..] => Fields(mode).number(8),
+        [0, _, _, _, _, 1, mode @ ..] => EventFieldCursor(mode).number(8),
         _ => None,
     };
     let database = body.bytes(database_bytes)?;
     let (_, text) = body.0.split_first()?;
     // Strip the 4-byte checksum, which Quorate's servers always write, as the engines do by default.
     let text = text.get(..text.len().checked_sub(4)?)?;
-    Some(Statement {
+    Some(BinlogStatement {
         database,
         text,
         sql_mode,
     })
 }
 
-fn mapped_table(mut body: Fields<'_>) -> Option<(String, String)> {
+fn mapped_table(mut body: EventFieldCursor<'_>) -> Option<(String, String)> {
     let _id_and_flags = body.bytes(8)?;
     let mut name = || {
         let bytes = body.number(1)?;
@@ -390,7 +397,7 @@ fn mapped_table(mut body: Fields<'_>) -> Option<(String, String)> {
     Some((name()?, name()?))
 }
 
-fn mysql_transaction(mut body: Fields<'_>) -> Option<Transaction> {
+fn mysql_transaction(mut body: EventFieldCursor<'_>) -> Option<BinlogTransaction> {
     /// A flag bit in the immediate commit timestamp: the original server's commit timestamp follows.
     const HAS_ORIGINAL: u64 = 1 << 55;
     let _flags = body.bytes(1)?;
@@ -401,22 +408,22 @@ fn mysql_transaction(mut body: Fields<'_>) -> Option<Transaction> {
         own if own & HAS_ORIGINAL == 0 => own,
         _ => body.number(7)?,
     };
-    Some(Transaction {
+    Some(BinlogTransaction {
         server,
         number,
         time_us,
     })
 }
 
-fn mariadb_transaction(mut body: Fields<'_>, second: u64) -> Option<Transaction> {
-    Some(Transaction {
+fn mariadb_transaction(mut body: EventFieldCursor<'_>, second: u64) -> Option<BinlogTransaction> {
+    Some(BinlogTransaction {
         number: body.number(8)?,
-        server: domains::name_of(body.number(4).unwrap_or_default()),
+        server: gtid_domains::name_of(body.number(4).unwrap_or_default()),
         time_us: second * 1_000_000,
     })
 }
 
-fn mysql_previous(mut body: Fields<'_>) -> Option<GtidSet> {
+fn mysql_previous(mut body: EventFieldCursor<'_>) -> Option<GtidSet> {
     let mut set = GtidSet::default();
     for _ in 0..body.number(8)? {
         let server = hex::encode(body.bytes(16)?);
@@ -429,13 +436,13 @@ fn mysql_previous(mut body: Fields<'_>) -> Option<GtidSet> {
     Some(set)
 }
 
-fn mariadb_previous(mut body: Fields<'_>) -> Option<GtidSet> {
+fn mariadb_previous(mut body: EventFieldCursor<'_>) -> Option<GtidSet> {
     /// Mask for the entry count of a GTID list event. The higher bits are flags.
     const COUNT: u64 = (1 << 28) - 1;
     let mut set = GtidSet::default();
     for _ in 0..body.number(4)? & COUNT {
         let (domain, _server) = (body.number(4)?, body.number(4)?);
-        set.add(&domains::name_of(domain), (1, body.number(8)?));
+        set.add(&gtid_domains::name_of(domain), (1, body.number(8)?));
     }
     Some(set)
 }

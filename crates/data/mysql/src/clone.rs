@@ -12,13 +12,13 @@ use quorate_engines::{EngineError, blocking, write_behind};
 
 use crate::admin::literal;
 use crate::binlog::end_of;
-use crate::copy::{CopyPlace, Wait, add_log, is_log, remove_files};
-use crate::follow::text;
+use crate::copy::{CopyDestination, CopyStallReason, add_log, is_log, remove_files};
 use crate::memory_tables;
+use crate::paused_copy::copy_tree;
+use crate::read_only::WAIT;
 use crate::replay::{STOP_MAX, transactions_of};
-use crate::running::RunningMysql;
-use crate::still::copy_tree;
-use crate::writes::WAIT;
+use crate::replication::text;
+use crate::running_server::RunningMysql;
 
 const DOING: &str = "copy the data";
 /// Timeout of a clone, far above the time that the largest instance needs.
@@ -31,7 +31,10 @@ impl RunningMysql {
     }
 
     /// Copies the server with the clone plugin. Returns why clients may have had to wait.
-    pub(crate) async fn copy_by_plugin(&self, to: CopyPlace) -> Result<Option<Wait>, EngineError> {
+    pub(crate) async fn copy_by_plugin(
+        &self,
+        to: CopyDestination,
+    ) -> Result<Option<CopyStallReason>, EngineError> {
         let from = self.paths().data();
         let data = to.server.paths().data();
         let aside = to.server.paths().root().join("other-tables");
@@ -51,7 +54,7 @@ impl RunningMysql {
             add_log(&from, &data, &file, bytes)
         });
         completed.await.map_err(EngineError::io(DOING))?;
-        Ok(has_others.then_some(Wait::ForOtherEngines))
+        Ok(has_others.then_some(CopyStallReason::ForOtherEngines))
     }
 
     /// Clones InnoDB into `data`, and copies the files of other engines into `aside`. True if there are such tables.

@@ -8,12 +8,12 @@ use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use quorate_engines::modules::{is_news, make_folder, write_file};
-use quorate_engines::{Place, durable};
+use quorate_engines::plugin_folder::{is_first_failure, make_folder, write_file};
+use quorate_engines::{InstallLocation, durable_files};
 
-use crate::additions::own_folder;
 use crate::install::MysqlVersion;
-use crate::server::MysqlHost;
+use crate::server::MysqlEnvironment;
+use crate::server_extensions::own_folder;
 
 /// The first MariaDB version with MySQL 8's default collation built in.
 const BUILT_IN: MysqlVersion = MysqlVersion(11, 4, 5);
@@ -30,7 +30,7 @@ const DESCRIPTION: &str = r#"<charset name="utf8mb4">
 
 /// Provides a collations folder that adds MySQL 8's default collation. None if the server has it built in, or the folder cannot
 /// be created.
-pub(crate) fn provide(host: &MysqlHost) -> Option<PathBuf> {
+pub(crate) fn provide(host: &MysqlEnvironment) -> Option<PathBuf> {
     if host.install.version >= BUILT_IN {
         return None;
     }
@@ -48,7 +48,7 @@ pub(crate) fn provide(host: &MysqlHost) -> Option<PathBuf> {
     match made {
         Ok(()) => Some(folder),
         Err(error) => {
-            if is_news(&folder) {
+            if is_first_failure(&folder) {
                 let version = host.install.version;
                 tracing::warn!(%error, "MariaDB {version} runs without the collation utf8mb4_0900_ai_ci");
             }
@@ -58,7 +58,7 @@ pub(crate) fn provide(host: &MysqlHost) -> Option<PathBuf> {
 }
 
 /// Builds a collations folder: symlinks to the installation's files, and a copy of its index with our collation added.
-fn make(place: &Place, own: &Path, modules: &Path, folder: &Path) -> io::Result<()> {
+fn make(place: &InstallLocation, own: &Path, modules: &Path, folder: &Path) -> io::Result<()> {
     let index = String::from_utf8(place.read(&own.join(INDEX))?).map_err(io::Error::other)?;
     let (before, after) = index
         .rsplit_once(END)
@@ -79,7 +79,7 @@ fn make(place: &Place, own: &Path, modules: &Path, folder: &Path) -> io::Result<
     match fs::rename(&unfinished, folder) {
         // Another server that starts at the same time has created the folder.
         Err(_) if folder.is_dir() => fs::remove_dir_all(&unfinished),
-        renamed => renamed.and_then(|()| durable::sync_parent(folder)),
+        renamed => renamed.and_then(|()| durable_files::sync_parent(folder)),
     }
 }
 
@@ -96,7 +96,7 @@ mod tests {
         fs::write(own.join("latin2.xml"), "latin2").unwrap();
         fs::write(own.join(INDEX), "<charsets>\n</charsets>\n").unwrap();
         let folder = modules.join("charsets");
-        make(&Place::default(), &own, &modules, &folder).unwrap();
+        make(&InstallLocation::default(), &own, &modules, &folder).unwrap();
         let index = fs::read_to_string(folder.join(INDEX)).unwrap();
         assert!(index.contains("utf8mb4_0900_ai_ci") && index.ends_with("</charsets>\n"));
         assert_eq!(

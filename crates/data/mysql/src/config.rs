@@ -11,15 +11,15 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use quorate_engines::logins::LoginServerAddress;
-use quorate_engines::logs::EngineLog;
+use quorate_engines::logs::EngineLogKind;
 use quorate_engines::{EngineError, fnv1a};
 
-use crate::additions::Additions;
-use crate::blockers;
+use crate::applier_blockers;
+use crate::base_settings::{self, CHARACTER_SET, LOADED};
 use crate::flavour::Flavour;
 use crate::parameter_names::{READ_ONLY, is_on, option_name};
 use crate::paths::MysqlPaths;
-use crate::standing::{self, CHARACTER_SET, LOADED};
+use crate::server_extensions::ServerExtensions;
 
 /// The variable that enables scheduled events. It is always off on a replica.
 pub(crate) const EVENT_SCHEDULER: &str = "event_scheduler";
@@ -40,7 +40,7 @@ pub enum MysqlRole {
         /// replicas.
         replicates: bool,
         /// The server's role in semi-synchronous replication.
-        pair: Pair,
+        pair: SemiSyncRole,
     },
     /// An Aurora cluster's reader. Its files are discarded after a crash, so it never fsyncs.
     Reader,
@@ -48,7 +48,7 @@ pub enum MysqlRole {
 
 /// A server's role in semi-synchronous replication, where both servers have a commit before the client is answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Pair {
+pub enum SemiSyncRole {
     /// The server does not use semi-synchronous replication, at least at startup.
     Apart,
     /// The primary, whose commits wait for the standby from startup on.
@@ -70,11 +70,11 @@ impl MysqlRole {
     }
 
     /// Whether a primary relies on this server's semi-synchronous acknowledgements.
-    pub(crate) fn answers(self) -> bool {
+    pub(crate) fn acknowledges_commits(self) -> bool {
         matches!(
             self,
             MysqlRole::Writer {
-                pair: Pair::Answers | Pair::Returns,
+                pair: SemiSyncRole::Answers | SemiSyncRole::Returns,
                 ..
             }
         )
@@ -95,14 +95,14 @@ pub struct MysqlConfig {
     /// Whether the server starts read-only for clients, although it is a primary.
     pub reads_only: bool,
     /// The values that AWS's Aurora client drivers query from the server; none outside an Aurora cluster.
-    pub aurora: Option<AuroraFacts>,
+    pub aurora: Option<AuroraDriverInfo>,
     /// The node's LDAP server that verifies users' IAM tokens, if there is one.
     pub token_server: Option<LoginServerAddress>,
 }
 
 /// The values that AWS's Aurora client drivers query from a server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct AuroraFacts {
+pub struct AuroraDriverInfo {
     /// The DB instance identifier.
     pub instance: String,
     /// The result of `aurora_version()`.
@@ -128,11 +128,11 @@ impl MysqlConfig {
         &self,
         flavour: Flavour,
         paths: &MysqlPaths,
-        additions: &Additions,
+        additions: &ServerExtensions,
     ) -> Result<String, EngineError> {
         let owned: BTreeMap<String, String> =
             self.owned(flavour, paths, additions).into_iter().collect();
-        let mut settings: BTreeMap<String, String> = standing::defaults(flavour)
+        let mut settings: BTreeMap<String, String> = base_settings::defaults(flavour)
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .collect();
         for (name, value) in &self.parameters {
@@ -162,7 +162,7 @@ impl MysqlConfig {
             collation.or_insert_with(|| MARIADB_COLLATION.to_owned());
         }
         if self.role == MysqlRole::Reader {
-            settings.extend(blockers::settings(&self.parameters));
+            settings.extend(applier_blockers::settings(&self.parameters));
         }
         settings.extend(owned);
         let mut text = format!(
@@ -199,11 +199,11 @@ impl MysqlConfig {
         &self,
         flavour: Flavour,
         paths: &MysqlPaths,
-        additions: &Additions,
+        additions: &ServerExtensions,
     ) -> Vec<(String, String)> {
         let path = |path: &Path| path.to_string_lossy().into_owned();
         let tls = paths.server_tls();
-        let standing = standing::owned(flavour);
+        let standing = base_settings::owned(flavour);
         let mut owned: Vec<(&str, String)> = standing
             .map(|(name, value)| (name, value.to_owned()))
             .collect();
@@ -221,11 +221,11 @@ impl MysqlConfig {
             ("server_id", self.server_id.to_string()),
             (
                 "slow_query_log_file",
-                path(&EngineLog::SlowQuery.below(paths.home())),
+                path(&EngineLogKind::SlowQuery.below(paths.home())),
             ),
             (
                 "general_log_file",
-                path(&EngineLog::General.below(paths.home())),
+                path(&EngineLogKind::General.below(paths.home())),
             ),
             ("ssl_ca", path(&tls.ca)),
             ("ssl_cert", path(&tls.cert)),
@@ -250,7 +250,7 @@ impl MysqlConfig {
                 replicates,
                 pair,
             ),
-            MysqlRole::Reader => ("0", "0", false, false, Pair::Apart),
+            MysqlRole::Reader => ("0", "0", false, false, SemiSyncRole::Apart),
         };
         let reads = self.role == MysqlRole::Reader;
         let follows = reads || replicates;
@@ -276,7 +276,7 @@ impl MysqlConfig {
         if follows {
             owned.push((EVENT_SCHEDULER, String::from("OFF")));
         }
-        owned.extend(in_step(flavour, pair));
+        owned.extend(semi_sync_settings(flavour, pair));
         if additions.in_step.is_none() && !reads {
             // A semi-synchronous acknowledgement must mean that the event is on disk. An Aurora reader sends none.
             owned.push(("sync_relay_log", String::from("1")));
@@ -291,7 +291,7 @@ impl MysqlConfig {
     fn of_plugins(
         &self,
         flavour: Flavour,
-        additions: &Additions,
+        additions: &ServerExtensions,
         follows: bool,
     ) -> Vec<(&'static str, String)> {
         let mut owned = Vec::new();
@@ -310,7 +310,7 @@ impl MysqlConfig {
                 ("plugin_dir", plugins.folder.to_string_lossy().into_owned()),
                 (
                     LOADED,
-                    [standing::loaded(flavour), &plugins.files()].concat(),
+                    [base_settings::loaded(flavour), &plugins.files()].concat(),
                 ),
             ]);
         }
@@ -335,16 +335,16 @@ impl MysqlConfig {
 }
 
 /// The semi-synchronous replication settings for a server's role.
-fn in_step(flavour: Flavour, pair: Pair) -> Vec<(&'static str, String)> {
-    let answers = matches!(pair, Pair::Answers | Pair::Returns);
+fn semi_sync_settings(flavour: Flavour, pair: SemiSyncRole) -> Vec<(&'static str, String)> {
+    let answers = matches!(pair, SemiSyncRole::Answers | SemiSyncRole::Returns);
     let mut settings = vec![
         (
             flavour.word("rpl_semi_sync_master_enabled"),
-            on_off(pair == Pair::Waits),
+            on_off(pair == SemiSyncRole::Waits),
         ),
         (flavour.word("rpl_semi_sync_slave_enabled"), on_off(answers)),
     ];
-    if pair == Pair::Returns && flavour == Flavour::Mariadb {
+    if pair == SemiSyncRole::Returns && flavour == Flavour::Mariadb {
         settings.push(("loose_init_rpl_role", "SLAVE"));
     }
     let settings = settings.into_iter();

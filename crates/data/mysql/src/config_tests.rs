@@ -14,7 +14,7 @@ fn config(role: MysqlRole, parameters: &[(&str, &str)]) -> MysqlConfig {
             .collect(),
         role,
         reads_only: false,
-        aurora: Some(AuroraFacts::default()),
+        aurora: Some(AuroraDriverInfo::default()),
         token_server: None,
     }
 }
@@ -30,19 +30,19 @@ fn what_durability_stands_on_is_not_a_users() {
         doublewrite: true,
         in_order,
         replicates: false,
-        pair: Pair::Apart,
+        pair: SemiSyncRole::Apart,
     };
     let requested = [("sync_binlog", "0"), ("max_connections", "50")];
     for (in_order, innodb_log) in [(false, "1"), (true, "2")] {
         let text = config(writer(in_order), &requested)
-            .render(Flavour::Mariadb, &paths(), &Additions::default())
+            .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
             .unwrap();
         let log = format!("innodb_flush_log_at_trx_commit = \"{innodb_log}\"\n");
         assert!(text.contains(&log), "{text}");
         assert!(text.contains("sync_binlog = \"1\"\n"), "{text}");
     }
     let text = config(writer(false), &requested)
-        .render(Flavour::Mariadb, &paths(), &Additions::default())
+        .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
         .unwrap();
     assert!(text.contains("max_connections = \"50\"\n"), "{text}");
     assert!(text.contains("innodb_doublewrite = \"ON\"\n"), "{text}");
@@ -52,7 +52,7 @@ fn what_durability_stands_on_is_not_a_users() {
 #[test]
 fn a_reader_takes_no_writes_and_syncs_nothing() {
     let text = config(MysqlRole::Reader, &[])
-        .render(Flavour::Mariadb, &paths(), &Additions::default())
+        .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
         .unwrap();
     assert!(text.contains("read_only = \"ON\"\n"), "{text}");
     assert!(
@@ -67,10 +67,10 @@ fn a_replica_takes_no_writes_and_logs_what_it_applies_as_safely_as_a_writer() {
         doublewrite: false,
         in_order: true,
         replicates: true,
-        pair: Pair::Apart,
+        pair: SemiSyncRole::Apart,
     };
     let text = config(role, &[])
-        .render(Flavour::Mariadb, &paths(), &Additions::default())
+        .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
         .unwrap();
     for line in [
         "read_only = \"ON\"",
@@ -85,7 +85,7 @@ fn a_replica_takes_no_writes_and_logs_what_it_applies_as_safely_as_a_writer() {
 #[test]
 fn temporary_tables_lie_outside_of_the_data_folder() {
     let text = config(MysqlRole::Reader, &[])
-        .render(Flavour::Mysql, &paths(), &Additions::default())
+        .render(Flavour::Mysql, &paths(), &ServerExtensions::default())
         .unwrap();
     for line in [
         "innodb_temp_data_file_path = \"../tmp/ibtmp1:12M:autoextend\"",
@@ -98,7 +98,7 @@ fn temporary_tables_lie_outside_of_the_data_folder() {
 #[test]
 fn binary_logs_go_without_a_follower_where_the_server_would_keep_them() {
     let text = config(MysqlRole::Reader, &[])
-        .render(Flavour::Mariadb, &paths(), &Additions::default())
+        .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
         .unwrap();
     let line = "loose_slave_connections_needed_for_purge = \"0\"\n";
     assert!(text.contains(line), "{text}");
@@ -111,7 +111,7 @@ fn a_value_cannot_leave_its_line() {
         let requested = [("sql_mode", value)];
         assert!(
             config(role, &requested)
-                .render(Flavour::Mariadb, &paths(), &Additions::default())
+                .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
                 .is_err(),
             "{value:?}"
         );
@@ -131,7 +131,7 @@ fn a_collation_of_another_character_set_is_left_out() {
             ("collation_server", collation),
         ];
         let text = config(MysqlRole::Reader, &requested)
-            .render(Flavour::Mariadb, &paths(), &Additions::default())
+            .render(Flavour::Mariadb, &paths(), &ServerExtensions::default())
             .unwrap();
         assert_eq!(text.contains("collation_server"), fits, "{set} {collation}");
     }

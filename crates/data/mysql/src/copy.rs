@@ -12,15 +12,15 @@ use quorate_engines::{EngineError, blocking};
 use crate::binlog::{first_for_recovery, log_files};
 use crate::config::MysqlConfig;
 use crate::flavour::Flavour;
-use crate::running::RunningMysql;
-use crate::server::{MysqlHost, MysqlServer};
+use crate::running_server::RunningMysql;
+use crate::server::{MysqlEnvironment, MysqlServer};
 
 /// Data up to this size is copied within a pause that clients hardly notice. An empty MySQL already takes most of this size.
 const BRIEF_PAUSE_BYTES_MAX: u64 = 128 << 20;
 
 /// The destination of a data copy: a server that can be started on it, with its configuration and administrator's password.
 #[derive(Debug)]
-pub struct CopyPlace {
+pub struct CopyDestination {
     /// A server that can run on the copied data. Its folder is inside the source server's, and has no data yet.
     pub server: MysqlServer,
     /// The configuration for a server on the copied data. It must keep scheduled events from running.
@@ -33,7 +33,7 @@ pub struct CopyPlace {
 
 /// Whether a server's process is paused while its data is copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Pausing {
+pub enum CopyPauseMode {
     /// Pause the server only if the data is small, or the engine cannot copy it online.
     IfNeeded,
     /// Always pause the server for the copy, because an online copy has failed.
@@ -42,21 +42,21 @@ pub enum Pausing {
 
 /// Why clients had to wait while a large database was copied. Shown as a sentence for users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Wait {
+pub enum CopyStallReason {
     /// The server's process was paused during the copy of its data, for this reason.
     Paused(&'static str),
     /// Clients had to wait because MySQL's non-InnoDB tables were locked during the copy.
     ForOtherEngines,
 }
 
-impl fmt::Display for Wait {
+impl fmt::Display for CopyStallReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Wait::Paused(why) => write!(
+            CopyStallReason::Paused(why) => write!(
                 f,
                 "The DB instance was paused while its data was copied: {why}"
             ),
-            Wait::ForOtherEngines => {
+            CopyStallReason::ForOtherEngines => {
                 f.write_str("Writes to tables outside InnoDB had to wait while the data was copied")
             }
         }
@@ -68,7 +68,11 @@ impl RunningMysql {
     ///
     /// # Errors
     /// [`EngineError::NotRunning`], [`EngineError::Io`], [`EngineError::Tool`], [`EngineError::Mysql`].
-    pub async fn copy(&self, to: CopyPlace, pausing: Pausing) -> Result<Option<Wait>, EngineError> {
+    pub async fn copy(
+        &self,
+        to: CopyDestination,
+        pausing: CopyPauseMode,
+    ) -> Result<Option<CopyStallReason>, EngineError> {
         let data = to.server.paths().data();
         let keeps_log = to.keeps_log;
         let wait = self.copy_with_log(to, pausing).await?;
@@ -81,20 +85,20 @@ impl RunningMysql {
 
     async fn copy_with_log(
         &self,
-        to: CopyPlace,
-        pausing: Pausing,
-    ) -> Result<Option<Wait>, EngineError> {
+        to: CopyDestination,
+        pausing: CopyPauseMode,
+    ) -> Result<Option<CopyStallReason>, EngineError> {
         let why = match pausing {
             _ if self.is_small()? => None,
-            Pausing::Always => Some("copying it while it works has failed"),
-            Pausing::IfNeeded => match self.lacks_for_hot_copy(to.server.host()).await? {
+            CopyPauseMode::Always => Some("copying it while it works has failed"),
+            CopyPauseMode::IfNeeded => match self.lacks_for_hot_copy(to.server.host()).await? {
                 None if self.flavour() == Flavour::Mysql => return self.copy_by_plugin(to).await,
                 None => return self.copy_by_tool(&to.server).await.map(|()| None),
                 lacks => lacks,
             },
         };
-        self.copy_still(&to.server.paths().data()).await?;
-        Ok(why.map(Wait::Paused))
+        self.copy_paused(&to.server.paths().data()).await?;
+        Ok(why.map(CopyStallReason::Paused))
     }
 
     /// Whether [`RunningMysql::stream_copy`] is the way to copy the server, if mariadb-backup is installed. MySQL's clone plugin
@@ -109,7 +113,7 @@ impl RunningMysql {
     /// Why the server cannot be copied online; none when it can.
     pub(crate) async fn lacks_for_hot_copy(
         &self,
-        host: &MysqlHost,
+        host: &MysqlEnvironment,
     ) -> Result<Option<&'static str>, EngineError> {
         Ok(match self.flavour() {
             Flavour::Mariadb if host.install.lacks_backup_tool() => {

@@ -4,19 +4,19 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use quorate_engines::{
-    Cutover, EngineError, PendingChecksum, Position, SequenceValue, Subscription, TableKind,
-    TableSpec,
+    Cutover, CutoverLogPosition, EngineError, PendingChecksum, SequenceValue, SubscriptionSettings,
+    TableKind, TableSpec,
 };
 
 use crate::admin::{identifier, literal};
-use crate::archiving::logged_by;
-use crate::checksums::{KEEP_ROWS, SESSION, column, first};
-use crate::counters;
-use crate::domains::{of_primaries, transactions_until};
-use crate::external::{APPLIER_USER, PROGRESS, SOURCE};
+use crate::auto_increment;
+use crate::binlog_archiving::logged_by;
+use crate::external_source::{APPLIER_USER, PROGRESS, SOURCE};
+use crate::gtid_domains::{of_primaries, transactions_until};
 use crate::gtid_set::GtidSet;
-use crate::running::of_clients;
-use crate::writes::{LOCK_WAIT_TIMEOUT, WAIT};
+use crate::read_only::{LOCK_WAIT_TIMEOUT, WAIT};
+use crate::running_server::of_clients;
+use crate::table_checksums::{KEEP_ROWS, SESSION, column, first};
 use crate::{Flavour, REPLICATION_USER, RunningMysql, keep_external_source};
 
 const DOING: &str = "replicate between blue and green";
@@ -40,15 +40,15 @@ impl RunningMysql {
 
 #[async_trait]
 impl Cutover for RunningMysql {
-    async fn position(&self) -> Result<Position, EngineError> {
-        let logged = Position(
+    async fn position(&self) -> Result<CutoverLogPosition, EngineError> {
+        let logged = CutoverLogPosition(
             first(&self.ask_log(DOING, logged_by(self.flavour())).await?).replace('\n', ""),
         );
         if self.flavour() == Flavour::Mysql {
             return Ok(logged);
         }
         // A new MariaDB copy starts with an empty binlog, so use its applied position if that is further.
-        let applied = Position(self.applied_gtids().await?);
+        let applied = CutoverLogPosition(self.applied_gtids().await?);
         Ok(if self.excess(&applied, &logged)?.is_some() {
             applied
         } else {
@@ -61,7 +61,11 @@ impl Cutover for RunningMysql {
         Ok(())
     }
 
-    fn excess(&self, position: &Position, other: &Position) -> Result<Option<String>, EngineError> {
+    fn excess(
+        &self,
+        position: &CutoverLogPosition,
+        other: &CutoverLogPosition,
+    ) -> Result<Option<String>, EngineError> {
         let [own, other] = [position, other].map(|it| match self.flavour() {
             Flavour::Mariadb => transactions_until(&of_primaries(&it.0)),
             Flavour::Mysql => GtidSet::parse(&it.0),
@@ -88,16 +92,19 @@ impl Cutover for RunningMysql {
         Ok(())
     }
 
-    async fn barrier(&self) -> Result<Position, EngineError> {
+    async fn barrier(&self) -> Result<CutoverLogPosition, EngineError> {
         self.position().await
     }
 
-    async fn fork(&self) -> Result<Position, EngineError> {
+    async fn fork(&self) -> Result<CutoverLogPosition, EngineError> {
         // On MySQL this GTID set also has the server's own transactions, under a UUID that the source ignores.
-        self.applied_gtids().await.map(Position)
+        self.applied_gtids().await.map(CutoverLogPosition)
     }
 
-    async fn subscribe(&self, wanted: &Subscription<'_>) -> Result<Option<String>, EngineError> {
+    async fn subscribe(
+        &self,
+        wanted: &SubscriptionSettings<'_>,
+    ) -> Result<Option<String>, EngineError> {
         let host = wanted.source.ip();
         let port = wanted.source.port();
         if self
@@ -129,11 +136,11 @@ impl Cutover for RunningMysql {
         Ok(Some(trouble).filter(|it| !it.is_empty()))
     }
 
-    async fn has_applied(&self, barrier: &Position) -> Result<bool, EngineError> {
+    async fn has_applied(&self, barrier: &CutoverLogPosition) -> Result<bool, EngineError> {
         Ok(self
             .excess(
                 barrier,
-                &Position(self.value(&format!("SELECT gtids FROM {PROGRESS}")).await?),
+                &CutoverLogPosition(self.value(&format!("SELECT gtids FROM {PROGRESS}")).await?),
             )?
             .is_none())
     }
@@ -270,11 +277,11 @@ impl Cutover for RunningMysql {
 
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {
         // MariaDB replicates its sequences.
-        counters::in_time(counters::list(self)).await
+        auto_increment::in_time(auto_increment::list(self)).await
     }
 
     async fn complete(&self, sequences: &[SequenceValue]) -> Result<(), EngineError> {
         // There is nothing to wait for: the applier's commits are already as durable as a client's.
-        counters::in_time(counters::raise(self, sequences)).await
+        auto_increment::in_time(auto_increment::raise(self, sequences)).await
     }
 }

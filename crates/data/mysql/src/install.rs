@@ -7,7 +7,7 @@ use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_engines::{EngineError, EngineRoot, Place, said_by};
+use quorate_engines::{EngineError, EngineRootfs, InstallLocation, output_of};
 
 use crate::flavour::Flavour;
 
@@ -47,7 +47,7 @@ pub struct MysqlInstall {
     /// The installation's base folder (`--basedir`), if it was relocated from the prefix that it was built for.
     base: Option<PathBuf>,
     /// Where the installation is: on the host, or in an unpacked container image.
-    pub(crate) place: Place,
+    pub(crate) place: InstallLocation,
 }
 
 impl MysqlInstall {
@@ -55,8 +55,8 @@ impl MysqlInstall {
     ///
     /// # Errors
     /// [`EngineError::Root`] when the root has an installation that cannot be run on this host.
-    pub fn open_in(root: &EngineRoot) -> Result<Vec<MysqlInstall>, EngineError> {
-        let place = Place::within(root);
+    pub fn open_in(root: &EngineRootfs) -> Result<Vec<MysqlInstall>, EngineError> {
+        let place = InstallLocation::within(root);
         // Look for MariaDB first: its packages also install a `mysqld` symlink, and a root never has both engines.
         let flavour = match within(&place, &SERVER_PLACES, Flavour::Mariadb.server()) {
             Some(_) => Flavour::Mariadb,
@@ -93,8 +93,8 @@ impl MysqlInstall {
 
     /// Why [`MysqlInstall::open_in`] skipped a server in this unpacked container image, if it did.
     #[must_use]
-    pub fn skipped_in(root: &EngineRoot) -> Option<String> {
-        let place = Place::within(root);
+    pub fn skipped_in(root: &EngineRootfs) -> Option<String> {
+        let place = InstallLocation::within(root);
         let server = within(&place, &SERVER_PLACES, Flavour::Mariadb.server())?;
         let installer = within(&place, &TOOL_PLACES, INSTALLER);
         installer
@@ -104,7 +104,7 @@ impl MysqlInstall {
 
     /// The engine root (unpacked image) that contains the installation; none if it is on the host.
     #[must_use]
-    pub fn root(&self) -> Option<&EngineRoot> {
+    pub fn root(&self) -> Option<&EngineRootfs> {
         self.place.root()
     }
 
@@ -158,7 +158,7 @@ fn missing(flavour: Flavour) -> EngineError {
     }
 }
 
-fn within(place: &Place, folders: &[&str], name: &str) -> Option<PathBuf> {
+fn within(place: &InstallLocation, folders: &[&str], name: &str) -> Option<PathBuf> {
     let mut programs = folders.iter().map(|folder| Path::new(folder).join(name));
     programs.find(|program| place.is_file(program))
 }
@@ -182,7 +182,7 @@ pub fn find_mysql(
     configured: &[PathBuf],
 ) -> Result<Vec<MysqlInstall>, EngineError> {
     let mut found: BTreeMap<MysqlVersion, MysqlInstall> = BTreeMap::new();
-    let host = Place::default();
+    let host = InstallLocation::default();
     for place in places(configured, &SERVER_PLACES) {
         let server = place.join(flavour.server());
         let text = said(&host, &server);
@@ -255,9 +255,9 @@ fn places(configured: &[PathBuf], usual: &[&str]) -> Vec<PathBuf> {
     places
 }
 
-fn said(place: &Place, program: &Path) -> Option<String> {
+fn said(place: &InstallLocation, program: &Path) -> Option<String> {
     // Debian's configuration may have the server log to a file: `--no-defaults` has to come first.
-    said_by(&mut place.command(program, &["--no-defaults", "--version"], &[])).ok()
+    output_of(&mut place.command(program, &["--no-defaults", "--version"], &[])).ok()
 }
 
 /// Reads `mariadbd  Ver 10.11.19-MariaDB-0+deb12u1 for debian-linux-gnu on x86_64 (Debian 12)` and

@@ -33,7 +33,7 @@ pub(crate) fn split(
     mut store: impl FnMut(&Path, &mut dyn Read) -> io::Result<()>,
 ) -> io::Result<()> {
     let (tablespaces, begun) = sync_channel(FILES_AHEAD);
-    let splitter = Splitter {
+    let splitter = MbstreamSplitter {
         stream: BufReader::new(stream),
         rest,
         tablespaces,
@@ -52,12 +52,12 @@ pub(crate) fn split(
 }
 
 /// Reads one InnoDB tablespace's content, whose blocks arrive over a channel from the thread that splits the backup stream.
-struct Blocks {
+struct TablespaceBlockReader {
     coming: Receiver<Vec<u8>>,
     present: Cursor<Vec<u8>>,
 }
 
-impl Read for Blocks {
+impl Read for TablespaceBlockReader {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         if self.present.fill_buf()?.is_empty()
             && let Ok(block) = self.coming.recv()
@@ -69,21 +69,21 @@ impl Read for Blocks {
 }
 
 /// The destination of one file's chunks in a backup stream.
-enum Target {
+enum ChunkDestination {
     /// The file is a tablespace whose blocks go over this channel to the thread that stores them. The number counts the bytes sent
     /// so far.
     HandedOn(SyncSender<Vec<u8>>, u64),
     Folder(File),
 }
 
-struct Splitter<'a, R> {
+struct MbstreamSplitter<'a, R> {
     stream: BufReader<R>,
     rest: &'a Path,
-    tablespaces: SyncSender<(PathBuf, Blocks)>,
-    open: HashMap<PathBuf, Target>,
+    tablespaces: SyncSender<(PathBuf, TablespaceBlockReader)>,
+    open: HashMap<PathBuf, ChunkDestination>,
 }
 
-impl<R: Read> Splitter<'_, R> {
+impl<R: Read> MbstreamSplitter<'_, R> {
     fn run(mut self) -> io::Result<()> {
         while !self.stream.fill_buf()?.is_empty() {
             let (magic, [_flags, kind]) = (self.bytes()?, self.bytes()?);
@@ -130,8 +130,8 @@ impl<R: Read> Splitter<'_, R> {
             let bytes = left.min(BLOCK_BYTES);
             let block = self.block(bytes)?;
             match self.open.get_mut(path) {
-                Some(Target::Folder(file)) => file.write_all_at(&block, at)?,
-                Some(Target::HandedOn(blocks, sent)) if *sent == at => {
+                Some(ChunkDestination::Folder(file)) => file.write_all_at(&block, at)?,
+                Some(ChunkDestination::HandedOn(blocks, sent)) if *sent == at => {
                     blocks.send(block).map_err(|_| io::ErrorKind::BrokenPipe)?;
                     *sent += bytes;
                 }
@@ -149,16 +149,17 @@ impl<R: Read> Splitter<'_, R> {
         }
         // Stream only one tablespace at a time, and write others to disk. The storing thread is sequential, so a second open
         // stream would deadlock.
-        let is_handed_on = |target: &Target| matches!(target, Target::HandedOn(..));
+        let is_handed_on =
+            |target: &ChunkDestination| matches!(target, ChunkDestination::HandedOn(..));
         let target = if is_tablespace(path) && !self.open.values().any(is_handed_on) {
             let (blocks, coming) = sync_channel(BLOCKS_AHEAD);
             let present = Cursor::default();
-            let begun = (path.to_owned(), Blocks { coming, present });
+            let begun = (path.to_owned(), TablespaceBlockReader { coming, present });
             let sent = self.tablespaces.send(begun);
             sent.map_err(|_| io::ErrorKind::BrokenPipe)?;
-            Target::HandedOn(blocks, 0)
+            ChunkDestination::HandedOn(blocks, 0)
         } else {
-            Target::Folder(File::create(self.place(path)?)?)
+            ChunkDestination::Folder(File::create(self.place(path)?)?)
         };
         self.open.insert(path.to_owned(), target);
         Ok(())

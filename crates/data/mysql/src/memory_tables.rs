@@ -12,12 +12,12 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::Path;
 
-use quorate_engines::{EngineError, durable};
+use quorate_engines::{EngineError, durable_files};
 
 use crate::admin::identifier;
 use crate::flavour::Flavour;
 use crate::paths::any_table_file;
-use crate::running::RunningMysql;
+use crate::running_server::RunningMysql;
 
 const SEARCHING: &str = "look for MEMORY tables";
 /// A scratch database that the binlog ignores, used while opening MEMORY tables. MySQL logs their implicit `TRUNCATE` from an
@@ -46,7 +46,7 @@ pub(crate) async fn note_in_clone(server: &RunningMysql) -> Result<(), EngineErr
 pub(crate) async fn forget_dropped(server: &RunningMysql) -> Result<(), EngineError> {
     let note = server.paths().data().join(CLONED);
     if note.exists() && !is_any_left(server).await? {
-        durable::remove(&note).map_err(EngineError::io(SEARCHING))?;
+        durable_files::remove(&note).map_err(EngineError::io(SEARCHING))?;
     }
     Ok(())
 }

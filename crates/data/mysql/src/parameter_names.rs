@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::filters::is_filter;
 use crate::flavour::Flavour;
 use crate::install::MysqlVersion;
+use crate::replication_filters::is_filter;
 
 pub(crate) const TIME_ZONE: &str = "time_zone";
 pub(crate) const ISOLATION: &str = "transaction_isolation";

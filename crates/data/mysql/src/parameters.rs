@@ -2,18 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_engines::{EngineError, SettingsTaken};
+use quorate_engines::{EngineError, SettingsApplyStatus};
 
 use crate::admin::literal;
+use crate::base_settings::default_of;
 use crate::config::{EVENT_SCHEDULER, MysqlConfig};
-use crate::filters::is_filter;
 use crate::parameter_names::{
     HANDSHAKE, INIT_CONNECT, READ_ONLY, TIME_ZONE, fitting, is_of_characters, variable_name,
 };
-use crate::running::RunningMysql;
-use crate::standing::default_of;
+use crate::read_only::{LOCK_WAIT_TIMEOUT, WAIT};
+use crate::replication_filters::is_filter;
+use crate::running_server::RunningMysql;
 use crate::table_case::LOWER_CASE;
-use crate::writes::{LOCK_WAIT_TIMEOUT, WAIT};
 
 const DOING: &str = "set a parameter";
 const LACKING: &str = "this instance's engine does not have it";
@@ -31,7 +31,7 @@ const LEFT_TO_A_START: [&str; 4] = [
 
 /// The state of a MySQL or MariaDB server's parameters: which ones need a restart, were refused or have no effect.
 #[derive(Debug, Default)]
-pub(crate) struct Outcome {
+pub(crate) struct ParameterStatus {
     /// The parameters that the server was started with.
     started_with: BTreeMap<String, String>,
     /// The parameters that turned out to need a restart.
@@ -47,19 +47,19 @@ pub(crate) struct Outcome {
     pub(crate) is_full: bool,
 }
 
-impl Outcome {
+impl ParameterStatus {
     /// Also returns the configuration with `table_case` in it.
     pub(crate) fn at_start(
         mut config: MysqlConfig,
         unfitting: Vec<String>,
         table_case: Option<&'static str>,
-    ) -> (MysqlConfig, Outcome) {
-        let mut outcome = Outcome {
+    ) -> (MysqlConfig, ParameterStatus) {
+        let mut outcome = ParameterStatus {
             set_at_start: LEFT_TO_A_START.map(String::from).into(),
             unfitting,
             table_case,
             is_full: config.reads_only,
-            ..Outcome::default()
+            ..ParameterStatus::default()
         };
         outcome.keep_table_case(&mut config.parameters);
         outcome.started_with.clone_from(&config.parameters);
@@ -232,9 +232,9 @@ impl RunningMysql {
     }
 
     /// Reports which parameters are pending a restart, refused, or without effect.
-    pub async fn settings_taken(&self) -> SettingsTaken {
+    pub async fn settings_taken(&self) -> SettingsApplyStatus {
         let held = self.config.lock().await;
-        let [mut refused, mut without_effect] = self.unheeded_replica_parameters(&held).await;
+        let [mut refused, mut without_effect] = self.ignored_replica_parameters(&held).await;
         let outcome = self.outcome.lock().await;
         let differs = |name: &String| held.parameters.get(name) != outcome.started_with.get(name);
         let unfitting = outcome
@@ -247,7 +247,7 @@ impl RunningMysql {
             let why = "the names of the existing tables need the other value";
             without_effect.insert(LOWER_CASE.to_owned(), why.to_owned());
         }
-        SettingsTaken {
+        SettingsApplyStatus {
             pending_restart: outcome.set_at_start.iter().any(differs),
             refused,
             without_effect,

@@ -15,10 +15,11 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_engines::logs::EngineLog;
-use quorate_engines::measure::bytes_below;
+use quorate_engines::disk_usage::bytes_below;
+use quorate_engines::logs::EngineLogKind;
 use quorate_engines::{
-    EngineAccount, EngineError, EngineFolder, TlsFiles, TlsPem, durable, remove_leftovers, strays,
+    EngineAccount, EngineError, EngineFolder, TlsFiles, TlsPem, durable_files, remove_leftovers,
+    stray_processes,
 };
 
 use crate::flavour::Flavour;
@@ -155,7 +156,7 @@ impl MysqlPaths {
         if !root.exists() {
             return Ok(());
         }
-        let removed = remove_leftovers(&root, account).and(durable::remove_tree(&root));
+        let removed = remove_leftovers(&root, account).and(durable_files::remove_tree(&root));
         removed.map_err(EngineError::io(format!("remove {}", root.display())))
     }
 
@@ -167,7 +168,7 @@ impl MysqlPaths {
     /// The server's log.
     #[must_use]
     pub fn log(&self) -> PathBuf {
-        EngineLog::Mariadb.below(self.home())
+        EngineLogKind::Mariadb.below(self.home())
     }
 
     /// The server's Unix socket.
@@ -225,7 +226,7 @@ impl MysqlPaths {
         has_answered: bool,
     ) -> Result<(), EngineError> {
         self.folder.prepare_socket(account)?;
-        strays::clear(&self.folder, &self.data(), &[]).await?;
+        stray_processes::clear(&self.folder, &self.data(), &[]).await?;
         if !has_answered || (flavour == Flavour::Mariadb && !self.knows_source()) {
             self.forget_source().map_err(EngineError::io(format!(
                 "reset the replication source of {}",
@@ -260,7 +261,7 @@ impl MysqlPaths {
     }
 
     pub(crate) fn empty_tmp(&self, account: &EngineAccount) -> Result<(), EngineError> {
-        durable::remove_tree(&self.tmp())
+        durable_files::remove_tree(&self.tmp())
             .map_err(EngineError::io(format!("empty {}", self.tmp().display())))?;
         account.make_private_dir(&self.tmp())
     }

@@ -11,14 +11,14 @@ use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use quorate_engines::modules::{is_news, make_folder, write_file};
-use quorate_engines::{EngineError, durable, fnv1a};
+use quorate_engines::plugin_folder::{is_first_failure, make_folder, write_file};
+use quorate_engines::{EngineError, durable_files, fnv1a};
 
-use crate::additions::own_folder;
 use crate::flavour::Flavour;
 use crate::install::MysqlVersion;
 use crate::paths::MysqlPaths;
-use crate::server::MysqlHost;
+use crate::server::MysqlEnvironment;
+use crate::server_extensions::own_folder;
 use crate::tools::{option, run};
 
 /// One of our server plugins.
@@ -27,13 +27,13 @@ struct Plugin {
     name: &'static str,
     /// The compiled plugin. Empty if Quorate was built without a C compiler.
     built: &'static [u8],
-    trial: Trial,
+    trial: PluginCompatibilityTest,
     /// The feature that is lost if the plugin is unavailable.
     loss: &'static str,
 }
 
 /// How a plugin's compatibility with a server version is tested.
-enum Trial {
+enum PluginCompatibilityTest {
     /// The plugin is tested by having the server run a query on an empty data folder.
     Answer {
         /// The test query. It fails if the plugin was not loaded, and crashes the server if it is incompatible.
@@ -59,7 +59,7 @@ const AURORA_SINCE: MysqlVersion = MysqlVersion(8, 0, 29);
 static AURORA: Plugin = Plugin {
     name: AURORA_FILE,
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_aurora.so")),
-    trial: Trial::Answer {
+    trial: PluginCompatibilityTest::Answer {
         question: "SELECT server_id, session_id, last_update_timestamp FROM information_schema.replica_host_status;\n",
         option: "--loose-aurora-members=one 1,two 2",
     },
@@ -67,7 +67,7 @@ static AURORA: Plugin = Plugin {
 };
 static AURORA_OF_MYSQL: Plugin = Plugin {
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_aurora.so")),
-    trial: Trial::Names {
+    trial: PluginCompatibilityTest::Names {
         all: &[
             b"_Z25schema_table_store_recordP3THDP5TABLE\0",
             b"_ZN15Field_varstring5storeEPKcmPK12CHARSET_INFO\0",
@@ -85,7 +85,7 @@ static AURORA_OF_MYSQL: Plugin = Plugin {
 static TOKENS: Plugin = Plugin {
     name: "quorate_iam.so",
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_iam.so")),
-    trial: Trial::Answer {
+    trial: PluginCompatibilityTest::Answer {
         question: "BEGIN NOT ATOMIC IF NOT EXISTS (SELECT 1 FROM information_schema.plugins WHERE plugin_name = \
                    'AWSAuthenticationPlugin') THEN SIGNAL SQLSTATE '45000'; END IF; END;\n",
         option: "--loose-awsauthenticationplugin-desk=1 one",
@@ -94,7 +94,7 @@ static TOKENS: Plugin = Plugin {
 };
 static TOKENS_OF_MYSQL: Plugin = Plugin {
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_iam.so")),
-    trial: Trial::Names {
+    trial: PluginCompatibilityTest::Names {
         all: &[
             b"_Z19thd_get_current_thdv\0",
             b"_ZN16Protocol_classic7get_vioEv\0",
@@ -116,7 +116,7 @@ pub(crate) const LIMITS_LOSS: &str = "the plugin that keeps SUPER and FILE from 
 static LIMITS: Plugin = Plugin {
     name: "quorate_limits.so",
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mariadb/quorate_limits.so")),
-    trial: Trial::Answer {
+    trial: PluginCompatibilityTest::Answer {
         question: "BEGIN NOT ATOMIC DECLARE EXIT HANDLER FOR 1227 DO 0; SET GLOBAL general_log = 0; \
                    SIGNAL SQLSTATE '45000'; END;\n",
         option: "--rds-limits=FORCE",
@@ -126,7 +126,7 @@ static LIMITS: Plugin = Plugin {
 
 static LIMITS_OF_MYSQL: Plugin = Plugin {
     built: include_bytes!(concat!(env!("OUT_DIR"), "/mysql/quorate_limits.so")),
-    trial: Trial::Preload,
+    trial: PluginCompatibilityTest::Preload,
     ..LIMITS
 };
 
@@ -166,7 +166,7 @@ impl Plugins {
     }
 
     /// Sets the plugin folder's path, which is named after the server's version and the plugins in it.
-    fn place(self, host: &MysqlHost) -> Plugins {
+    fn place(self, host: &MysqlEnvironment) -> Plugins {
         let built: Vec<u8> = self
             .all()
             .flat_map(|plugin| plugin.built)
@@ -184,7 +184,7 @@ impl Plugins {
 
 /// Why users of a server cannot log in with tokens; none where they can. Runs the server's loader, but starts no server.
 #[must_use]
-pub fn lacks_tokens(host: &MysqlHost) -> Option<String> {
+pub fn lacks_tokens(host: &MysqlEnvironment) -> Option<String> {
     let plugin = match host.install.flavour {
         Flavour::Mariadb => &TOKENS,
         Flavour::Mysql => &TOKENS_OF_MYSQL,
@@ -195,7 +195,7 @@ pub fn lacks_tokens(host: &MysqlHost) -> Option<String> {
         .map(|why| plugin.warning(host, &why))
 }
 
-impl MysqlHost {
+impl MysqlEnvironment {
     /// Why Aurora cluster members cannot answer the queries of AWS's Aurora client drivers; none if they can. Like
     /// [`lacks_tokens`], it starts no server.
     #[must_use]
@@ -216,13 +216,13 @@ impl MysqlHost {
 
 impl Plugin {
     /// Runs the plugin's compatibility checks that need no running server.
-    fn check(&self, host: &MysqlHost) -> Result<(), String> {
+    fn check(&self, host: &MysqlEnvironment) -> Result<(), String> {
         if self.built.is_empty() {
             return Err(String::from(
                 "Quorate was built without a C compiler. Build it where `cc` is installed",
             ));
         }
-        if let Trial::Names { all, one_of } = self.trial {
+        if let PluginCompatibilityTest::Names { all, one_of } = self.trial {
             let program = read_server(host)?;
             all.iter().try_for_each(|name| has_name(&program, name))?;
             let found = one_of.iter().map(|name| has_name(&program, name));
@@ -243,7 +243,7 @@ impl Plugin {
         }
     }
 
-    fn warning(&self, host: &MysqlHost, why: &str) -> String {
+    fn warning(&self, host: &MysqlEnvironment, why: &str) -> String {
         format!(
             "{} {} runs without {}: {why}.",
             host.install.flavour, host.install.version, self.loss
@@ -253,7 +253,7 @@ impl Plugin {
 
 /// A plugin's unmet dynamic dependency, as `ldd` would report it: the server's C library may be older than ours. A server that is
 /// given such a plugin starts without it.
-fn unmet_need(host: &MysqlHost, plugin: &Path) -> io::Result<Option<String>> {
+fn unmet_need(host: &MysqlEnvironment, plugin: &Path) -> io::Result<Option<String>> {
     let install = &host.install;
     let plugin = plugin.to_string_lossy();
     let preload = format!("LD_PRELOAD={plugin}");
@@ -282,7 +282,7 @@ static TRYING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 /// The Quorate plugins that are available for the host's MySQL or MariaDB version, if any. Only members of Aurora clusters get all
 /// of them. Each unavailable plugin is logged once.
 pub(crate) async fn provide(
-    host: &MysqlHost,
+    host: &MysqlEnvironment,
     paths: &MysqlPaths,
     is_clusters: bool,
 ) -> Option<Plugins> {
@@ -317,7 +317,7 @@ pub(crate) async fn provide(
 }
 
 /// Whether a plugin is available. If so, its folder exists afterwards.
-async fn provide_one(host: &MysqlHost, paths: &MysqlPaths, alone: Plugins) -> bool {
+async fn provide_one(host: &MysqlEnvironment, paths: &MysqlPaths, alone: Plugins) -> bool {
     let alone = alone.place(host);
     if alone.folder.is_dir() {
         return true;
@@ -325,7 +325,7 @@ async fn provide_one(host: &MysqlHost, paths: &MysqlPaths, alone: Plugins) -> bo
     let Err(why) = make(host, paths, &alone).await else {
         return true;
     };
-    if is_news(&alone.folder) {
+    if is_first_failure(&alone.folder) {
         let loss: Vec<_> = alone.all().map(|plugin| plugin.loss).collect();
         tracing::warn!(
             "{} {} runs without {}: {why}",
@@ -337,19 +337,23 @@ async fn provide_one(host: &MysqlHost, paths: &MysqlPaths, alone: Plugins) -> bo
     false
 }
 
-async fn make(host: &MysqlHost, paths: &MysqlPaths, plugins: &Plugins) -> Result<(), String> {
+async fn make(
+    host: &MysqlEnvironment,
+    paths: &MysqlPaths,
+    plugins: &Plugins,
+) -> Result<(), String> {
     plugins.all().try_for_each(|plugin| plugin.check(host))?;
     let trial = trial_of(plugins);
     let failed = |e: io::Error| format!("{}: {e}", trial.display());
     fill(host, &trial, plugins).map_err(failed)?;
     for plugin in plugins.all() {
         let fits = match plugin.trial {
-            Trial::Answer { question, option } => {
+            PluginCompatibilityTest::Answer { question, option } => {
                 let answered = answers(host, paths, &trial, (plugin.name, question, option)).await;
                 answered.map_err(|e| e.to_string())
             }
-            Trial::Names { .. } => Ok(()),
-            Trial::Preload => preloads(host, paths, &trial.join(plugin.name))
+            PluginCompatibilityTest::Names { .. } => Ok(()),
+            PluginCompatibilityTest::Preload => preloads(host, paths, &trial.join(plugin.name))
                 .await
                 .map_err(|e| e.to_string()),
         };
@@ -361,7 +365,7 @@ async fn make(host: &MysqlHost, paths: &MysqlPaths, plugins: &Plugins) -> Result
     keep(&trial, &plugins.folder).map_err(failed)
 }
 
-fn fill_completely(host: &MysqlHost, plugins: &Plugins) -> io::Result<()> {
+fn fill_completely(host: &MysqlEnvironment, plugins: &Plugins) -> io::Result<()> {
     let trial = trial_of(plugins);
     fill(host, &trial, plugins)?;
     keep(&trial, &plugins.folder)
@@ -375,11 +379,11 @@ fn trial_of(plugins: &Plugins) -> PathBuf {
 
 fn keep(trial: &Path, folder: &Path) -> io::Result<()> {
     fs::rename(trial, folder)?;
-    durable::sync_parent(folder)
+    durable_files::sync_parent(folder)
 }
 
 /// Fills a plugin folder with our plugins, and with symlinks to the installation's.
-fn fill(host: &MysqlHost, folder: &Path, plugins: &Plugins) -> io::Result<()> {
+fn fill(host: &MysqlEnvironment, folder: &Path, plugins: &Plugins) -> io::Result<()> {
     make_folder(&host.modules)?;
     if folder.exists() {
         fs::remove_dir_all(folder)?;
@@ -398,12 +402,12 @@ fn fill(host: &MysqlHost, folder: &Path, plugins: &Plugins) -> io::Result<()> {
 }
 
 /// Whether the server's executable exports these symbols.
-pub(crate) fn has_names(host: &MysqlHost, names: &[&[u8]]) -> Result<(), String> {
+pub(crate) fn has_names(host: &MysqlEnvironment, names: &[&[u8]]) -> Result<(), String> {
     let program = read_server(host)?;
     names.iter().try_for_each(|name| has_name(&program, name))
 }
 
-fn read_server(host: &MysqlHost) -> Result<Vec<u8>, String> {
+fn read_server(host: &MysqlEnvironment) -> Result<Vec<u8>, String> {
     let program = host.install.place.read(&host.install.server);
     program.map_err(|e| e.to_string())
 }
@@ -420,7 +424,11 @@ fn has_name(program: &[u8], name: &[u8]) -> Result<(), String> {
 }
 
 /// Tests a plugin by having the server's executable load it, in the usual sandbox.
-async fn preloads(host: &MysqlHost, paths: &MysqlPaths, plugin: &Path) -> Result<(), EngineError> {
+async fn preloads(
+    host: &MysqlEnvironment,
+    paths: &MysqlPaths,
+    plugin: &Path,
+) -> Result<(), EngineError> {
     let preload = format!("LD_PRELOAD={}", plugin.display());
     let mut command = ["/usr/bin/env", "LD_BIND_NOW=1", &preload]
         .map(Into::into)
@@ -435,7 +443,7 @@ async fn preloads(host: &MysqlHost, paths: &MysqlPaths, plugin: &Path) -> Result
 
 /// Tests a plugin by having the server's executable run a query on an empty data folder.
 async fn answers(
-    host: &MysqlHost,
+    host: &MysqlEnvironment,
     paths: &MysqlPaths,
     plugins: &Path,
     (name, question, trial_option): (&str, &str, &str),

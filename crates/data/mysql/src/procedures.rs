@@ -8,10 +8,10 @@ use quorate_engines::EngineError;
 
 use crate::admin::identifier;
 use crate::flavour::Flavour;
-use crate::follow::{set_delay, stop_point, text};
-use crate::running::RunningMysql;
-use crate::writes::UNLOGGED;
-use crate::{ADMIN_USER, external};
+use crate::read_only::UNLOGGED;
+use crate::replication::{set_delay, stop_point, text};
+use crate::running_server::RunningMysql;
+use crate::{ADMIN_USER, external_source};
 
 /// The configurable settings: AWS's name, description and maximum value.
 const CONFIGURATION: [(&str, &str, u32); 3] = [
@@ -117,7 +117,7 @@ pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineE
         FROM information_schema.routines WHERE routine_schema = 'mysql'";
     let known = server.ask(DOING, known).await?.into_iter();
     let knows_followers: BTreeMap<String, bool> = known.map(mysql_async::from_row).collect();
-    let mut missing = external::procedures(server.flavour());
+    let mut missing = external_source::procedures(server.flavour());
     missing.extend(stop_point::procedures(server.flavour()));
     missing.extend(PROCEDURES.map(|(signature, body)| (signature.to_owned(), body.to_owned())));
     if server.flavour() == Flavour::Mariadb {
@@ -141,7 +141,10 @@ pub(crate) async fn make_procedures(server: &RunningMysql) -> Result<(), EngineE
             format!("INSERT IGNORE INTO {TABLE} VALUES ('{name}', NULL, '{description}', {most})");
         server.run(DOING, &row).await?;
     }
-    for sql in external::TABLES.into_iter().chain(stop_point::TABLES) {
+    for sql in external_source::TABLES
+        .into_iter()
+        .chain(stop_point::TABLES)
+    {
         server.run(DOING, sql).await?;
     }
     for (signature, body) in missing {

@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use quorate_engines::EngineError;
 
 use crate::config::MysqlConfig;
-use crate::filters::{Filters, is_filter};
 use crate::flavour::Flavour;
-use crate::follow::text;
 use crate::parameter_names::{READ_ONLY, is_on};
+use crate::read_only::WAIT;
 use crate::replay::transactions_of;
-use crate::running::RunningMysql;
-use crate::writes::WAIT;
+use crate::replication::text;
+use crate::replication_filters::{ReplicationFilters, is_filter};
+use crate::running_server::RunningMysql;
 
 const DOING: &str = "set a read replica's parameters";
 
@@ -25,7 +25,7 @@ pub(crate) struct ReplicaSettings {
     /// Whether MariaDB's new sessions log in the server's own GTID domain.
     has_own_domain: bool,
     /// The filters that the server was last asked for, and its answer if it refused them.
-    filters: Filters,
+    filters: ReplicationFilters,
     refusal: Option<String>,
     /// Whether the applier was stopped for a change of filters, and has not been started since.
     must_start_applier: bool,
@@ -49,7 +49,7 @@ impl RunningMysql {
     pub async fn has_writes_of(&self, server_ids: &[u32]) -> Result<bool, EngineError> {
         let logged = transactions_of(self).await?;
         let name_of = |id: &u32| match self.flavour() {
-            Flavour::Mariadb => crate::domains::name_of(u64::from(*id)),
+            Flavour::Mariadb => crate::gtid_domains::name_of(u64::from(*id)),
             Flavour::Mysql => crate::server::uuid(*id).replace('-', ""),
         };
         Ok(server_ids.iter().any(|id| logged.last_of(&name_of(id)) > 0))
@@ -64,7 +64,7 @@ impl RunningMysql {
         let Some(settings) = held.as_mut() else {
             return Ok(());
         };
-        self.set_filters(settings, Filters::of(&config.parameters).0)
+        self.set_filters(settings, ReplicationFilters::of(&config.parameters).0)
             .await?;
         let is_writable = settings.has_space && asks_for_writes(config);
         if is_writable == settings.is_writable {
@@ -86,7 +86,7 @@ impl RunningMysql {
     async fn set_filters(
         &self,
         settings: &mut ReplicaSettings,
-        wanted: Filters,
+        wanted: ReplicationFilters,
     ) -> Result<(), EngineError> {
         if settings.filters != wanted {
             let status = self.ask(DOING, "SHOW REPLICA STATUS").await?;
@@ -115,8 +115,8 @@ impl RunningMysql {
         let Some(settings) = held.as_ref() else {
             return Ok(());
         };
-        if settings.filters != Filters::default() || settings.refusal.is_some() {
-            let [mode, set] = Filters::default().statements(self.flavour());
+        if settings.filters != ReplicationFilters::default() || settings.refusal.is_some() {
+            let [mode, set] = ReplicationFilters::default().statements(self.flavour());
             self.ask_apart(DOING, &[&mode, &set]).await?;
         }
         if self.flavour() == Flavour::Mariadb {
@@ -129,7 +129,7 @@ impl RunningMysql {
     }
 
     /// The reasons for those of these parameters that the server refuses, and for those that it does not heed.
-    pub(crate) async fn unheeded_replica_parameters(
+    pub(crate) async fn ignored_replica_parameters(
         &self,
         config: &MysqlConfig,
     ) -> [BTreeMap<String, String>; 2] {
@@ -140,7 +140,7 @@ impl RunningMysql {
             names.map(|name| (name, why.to_owned())).collect()
         };
         if let Some(settings) = &*self.replica.lock().await {
-            let mut refused = Filters::of(&config.parameters).1;
+            let mut refused = ReplicationFilters::of(&config.parameters).1;
             refused.extend(settings.refusal.iter().flat_map(|why| each_filter(why)));
             return [refused, BTreeMap::new()];
         }

@@ -7,19 +7,19 @@ use std::fs;
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_engines::{Checksums, EngineError, blocking, durable};
+use quorate_engines::{EngineError, TableChecksums, blocking, durable_files};
 
-use crate::archiving::logged_by;
 use crate::binlog::ONE_SEQUENCE;
-use crate::config::{MysqlConfig, MysqlRole, Pair};
-use crate::domains::transactions_until;
-use crate::events::wake_events;
+use crate::binlog_archiving::logged_by;
+use crate::config::{MysqlConfig, MysqlRole, SemiSyncRole};
 use crate::flavour::Flavour;
-use crate::follow::{pass_cascade, text};
+use crate::gtid_domains::transactions_until;
 use crate::gtid_set::GtidSet;
 use crate::install::MysqlVersion;
-use crate::relay::{BinlogLeg, Relay, Until};
-use crate::running::RunningMysql;
+use crate::replication::{pass_cascade, text};
+use crate::restore_relay_logs::{ArchivedBinlog, ReplayTarget, RestoreRelayLogs};
+use crate::running_server::RunningMysql;
+use crate::scheduled_events::restore_event_status;
 use crate::server::MysqlServer;
 use crate::table_case::LOWER_CASE;
 
@@ -52,7 +52,7 @@ pub const REPLAY_PARAMETERS: [&str; 13] = [
 ];
 
 /// The SQL statements and status columns for the replication channel through which a restore replays the binlog.
-struct Channel {
+struct ReplayChannel {
     /// The start of the statement that configures the channel. The first relay log's name and position are appended.
     change: &'static str,
     changed: &'static str,
@@ -64,7 +64,7 @@ struct Channel {
 }
 
 /// MariaDB's statements for the restore channel. Only the applier is started, so no source is ever contacted.
-const OF_MARIADB: Channel = Channel {
+const OF_MARIADB: ReplayChannel = ReplayChannel {
     change: "CHANGE MASTER 'restore' TO MASTER_HOST = 'localhost', MASTER_USE_GTID = no,",
     changed: "",
     start: "START SLAVE 'restore' SQL_THREAD",
@@ -73,7 +73,7 @@ const OF_MARIADB: Channel = Channel {
     state: "Slave_SQL_Running_State",
     end: ["STOP SLAVE 'restore'", "RESET SLAVE 'restore' ALL"],
 };
-const OF_MYSQL: Channel = Channel {
+const OF_MYSQL: ReplayChannel = ReplayChannel {
     change: "CHANGE REPLICATION SOURCE TO SOURCE_HOST = 'localhost',",
     changed: "FOR CHANNEL 'restore'",
     start: "START REPLICA SQL_THREAD FOR CHANNEL 'restore'",
@@ -97,10 +97,10 @@ impl MysqlServer {
         &self,
         config: MysqlConfig,
         admin_password: &str,
-        legs: Vec<BinlogLeg>,
+        legs: Vec<ArchivedBinlog>,
         to: Option<UnixMillis>,
     ) -> Result<(), EngineError> {
-        self.replay_until(config, admin_password, legs, Until::PointInTime(to))
+        self.replay_until(config, admin_password, legs, ReplayTarget::PointInTime(to))
             .await
     }
 
@@ -112,11 +112,11 @@ impl MysqlServer {
         &self,
         config: MysqlConfig,
         admin_password: &str,
-        legs: Vec<BinlogLeg>,
-        sums: &Checksums,
+        legs: Vec<ArchivedBinlog>,
+        sums: &TableChecksums,
     ) -> Result<(), EngineError> {
         let seen = parse_transactions(self.host().install.flavour, &sums.seen);
-        self.replay_until(config, admin_password, legs, Until::Seen(seen))
+        self.replay_until(config, admin_password, legs, ReplayTarget::Seen(seen))
             .await
     }
 
@@ -124,8 +124,8 @@ impl MysqlServer {
         &self,
         mut config: MysqlConfig,
         admin_password: &str,
-        legs: Vec<BinlogLeg>,
-        until: Until,
+        legs: Vec<ArchivedBinlog>,
+        until: ReplayTarget,
     ) -> Result<(), EngineError> {
         config.role = MysqlRole::Writer {
             // No doublewrite buffer is needed: a copy whose replay is interrupted is discarded.
@@ -133,7 +133,7 @@ impl MysqlServer {
             in_order: false,
             // Log the replayed transactions in the copy's own binlog, which determines the GTIDs of later transactions.
             replicates: true,
-            pair: Pair::Apart,
+            pair: SemiSyncRole::Apart,
         };
         // Each logged statement has passed at its source, where a session may have turned this off.
         let lenient = (String::from("innodb_strict_mode"), String::from("0"));
@@ -141,22 +141,23 @@ impl MysqlServer {
         let running = self.start(config, admin_password).await?;
         let data = self.paths().data();
         let has = transactions_of(&running).await?;
-        let relay = blocking(move || Relay::write((&data, RELAY_STEM), &legs, has, until)).await;
+        let relay =
+            blocking(move || RestoreRelayLogs::write((&data, RELAY_STEM), &legs, has, until)).await;
         let relay = relay.map_err(EngineError::io("read the archived log"))?;
         if !relay.files.is_empty() {
             self.list_relay_logs(&relay)?;
             apply(&running, &relay).await?;
             // Enable scheduled events again: the applier disables each one that it creates or alters.
-            wake_events(&running, &relay.events).await?;
+            restore_event_status(&running, &relay.events).await?;
         }
         running.process().stop(STOP_MAX).await?;
         let data = self.paths().data();
-        blocking(move || durable::sync_below(&data))
+        blocking(move || durable_files::sync_below(&data))
             .await
             .map_err(EngineError::io(DOING))
     }
 
-    fn list_relay_logs(&self, relay: &Relay) -> Result<(), EngineError> {
+    fn list_relay_logs(&self, relay: &RestoreRelayLogs) -> Result<(), EngineError> {
         let data = self.paths().data();
         let mut index = String::new();
         for name in &relay.files {
@@ -170,7 +171,7 @@ impl MysqlServer {
 }
 
 /// Makes the MySQL or MariaDB server apply a restore's relay logs to their end.
-async fn apply(server: &RunningMysql, relay: &Relay) -> Result<(), EngineError> {
+async fn apply(server: &RunningMysql, relay: &RestoreRelayLogs) -> Result<(), EngineError> {
     let channel = match server.flavour() {
         Flavour::Mariadb => OF_MARIADB,
         Flavour::Mysql => OF_MYSQL,
@@ -212,8 +213,8 @@ async fn apply(server: &RunningMysql, relay: &Relay) -> Result<(), EngineError> 
 
 async fn has_applied(
     server: &RunningMysql,
-    channel: &Channel,
-    relay: &Relay,
+    channel: &ReplayChannel,
+    relay: &RestoreRelayLogs,
 ) -> Result<bool, EngineError> {
     let status = server.ask_within(START_MAX, DOING, channel.status).await?;
     let get = |column| text(&status, column).unwrap_or_default();

@@ -3,40 +3,42 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use quorate_engines::guard::{GuardProgram, Signal};
-use quorate_engines::{EngineAccount, EngineError, EngineProcess, Launch, Limits, MountView};
+use quorate_engines::supervisor::{Signal, SupervisorProgram};
+use quorate_engines::{
+    CgroupLimits, EngineAccount, EngineError, EngineProcess, LaunchOptions, MountView,
+};
 
-use crate::additions::Additions;
 use crate::admin::{plain_session, quiet_session};
+use crate::binlog_retention::ServerStartTimes;
 use crate::buffer_pool::require_fit;
 use crate::config::{EVENT_SCHEDULER, MysqlConfig};
 use crate::flavour::Flavour;
 use crate::install::MysqlInstall;
-use crate::log_retention::Started;
-use crate::own_accounts::AdminAccount;
+use crate::internal_accounts::AdminAccount;
 use crate::parameter_names::fitting;
-use crate::parameters::Outcome;
+use crate::parameters::ParameterStatus;
 use crate::paths::MysqlPaths;
+use crate::read_only::UNLOGGED;
 use crate::replay::START_MAX;
-use crate::running::RunningMysql;
+use crate::running_server::RunningMysql;
+use crate::server_extensions::ServerExtensions;
 use crate::table_case::{self, LOWER_CASE};
-use crate::writes::UNLOGGED;
 use crate::{memory_tables, plugin};
 
 /// The installation, account and supervisor program that all MySQL or MariaDB servers of a node share.
 #[derive(Debug, Clone)]
-pub struct MysqlHost {
+pub struct MysqlEnvironment {
     /// The engine's executables.
     pub install: MysqlInstall,
     /// The account that the servers run as.
     pub account: EngineAccount,
     /// The supervisor program under which the servers and tools run.
-    pub guard: GuardProgram,
+    pub guard: SupervisorProgram,
     /// The folder of Quorate's plugins and libraries that servers load.
     pub modules: PathBuf,
 }
 
-impl MysqlHost {
+impl MysqlEnvironment {
     /// Describes the mounts with which the engine's executables run. They include the server's folder, its socket folder, and
     /// Quorate's plugins.
     pub(crate) fn view(&self, paths: &MysqlPaths) -> MountView {
@@ -55,16 +57,16 @@ impl MysqlHost {
 /// One MySQL or MariaDB server, running or not.
 #[derive(Debug, Clone)]
 pub struct MysqlServer {
-    host: MysqlHost,
+    host: MysqlEnvironment,
     paths: MysqlPaths,
-    limits: Limits,
+    limits: CgroupLimits,
     is_rehearsal: bool,
 }
 
 impl MysqlServer {
     /// Describes a server on `paths`, without I/O.
     #[must_use]
-    pub fn new(host: MysqlHost, paths: MysqlPaths, limits: Limits) -> MysqlServer {
+    pub fn new(host: MysqlEnvironment, paths: MysqlPaths, limits: CgroupLimits) -> MysqlServer {
         MysqlServer {
             host,
             paths,
@@ -110,7 +112,7 @@ impl MysqlServer {
     }
 
     /// The server's installation, account and supervisor program.
-    pub(crate) fn host(&self) -> &MysqlHost {
+    pub(crate) fn host(&self) -> &MysqlEnvironment {
         &self.host
     }
 
@@ -165,7 +167,7 @@ impl MysqlServer {
             parameters.insert(EVENT_SCHEDULER.to_owned(), String::from("OFF"));
         }
         let table_case = table_case::needed(flavour, &paths.data(), parameters.get(LOWER_CASE))?;
-        let (config, outcome) = Outcome::at_start(
+        let (config, outcome) = ParameterStatus::at_start(
             MysqlConfig {
                 parameters,
                 ..config
@@ -173,9 +175,9 @@ impl MysqlServer {
             unfitting,
             table_case,
         );
-        let answers = config.role.answers();
+        let answers = config.role.acknowledges_commits();
         paths.clear(account, flavour, answers).await?;
-        let additions = Additions::provide(&self.host, paths, config.aurora.is_some()).await;
+        let additions = ServerExtensions::provide(&self.host, paths, config.aurora.is_some()).await;
         paths.empty_tmp(account)?;
         let text = config.render(flavour, paths, &additions)?;
         account.write_private(&paths.config(), &text)?;
@@ -193,8 +195,8 @@ impl MysqlServer {
         if lacks_rows {
             command.extend(memory_tables::options(flavour));
         }
-        let started = Started::now(&paths.data());
-        let process = EngineProcess::launch(Launch {
+        let started = ServerStartTimes::now(&paths.data());
+        let process = EngineProcess::launch(LaunchOptions {
             guard: &self.host.guard,
             account,
             folder: paths.folder(),
@@ -219,7 +221,7 @@ impl MysqlServer {
         ))
     }
 
-    fn command(&self, additions: &Additions) -> Vec<OsString> {
+    fn command(&self, additions: &ServerExtensions) -> Vec<OsString> {
         let mut defaults = OsString::from("--defaults-file=");
         defaults.push(self.paths.config());
         let mut command: Vec<OsString> = Vec::new();
@@ -246,7 +248,7 @@ pub(crate) fn uuid(server_id: u32) -> String {
 /// The statements that the server runs before it accepts connections. They are not replicated: each server runs its own.
 fn first_statements(
     flavour: Flavour,
-    additions: &Additions,
+    additions: &ServerExtensions,
     admin: &AdminAccount,
     lacks_memory_rows: bool,
 ) -> String {

@@ -2,12 +2,12 @@
 
 use async_trait::async_trait;
 use mysql_async::Row;
-use quorate_engines::{EngineError, SessionMonitor, UserSession, Wait};
+use quorate_engines::{EngineError, SessionMonitor, SessionWaitEvent, UserSession};
 
 use crate::admin::AdminConnection;
-use crate::checksums::column;
-use crate::running::of_clients;
+use crate::running_server::of_clients;
 use crate::standby::USER_PREFIX;
+use crate::table_checksums::column;
 use crate::{Flavour, REPLICATION_USER};
 
 const DOING: &str = "read the sessions";
@@ -18,7 +18,7 @@ const ONLY_HOLDERS: &str = "SELECT r.trx_mysql_thread_id, MIN(b.trx_mysql_thread
     GROUP BY 1 HAVING COUNT(*) = 1";
 const COMMIT: &str = "IO:Commit";
 
-pub(crate) struct Monitor {
+pub(crate) struct MysqlSessionMonitor {
     pub(crate) connection: AdminConnection,
     pub(crate) flavour: Flavour,
 }
@@ -30,24 +30,24 @@ fn of_users() -> String {
     )
 }
 
-fn wait(command: &str, state: &str, transaction: &str) -> Wait {
+fn wait(command: &str, state: &str, transaction: &str) -> SessionWaitEvent {
     let state = state.to_ascii_lowercase();
-    let other = |name: &str| Wait::Other(name.to_owned());
+    let other = |name: &str| SessionWaitEvent::Other(name.to_owned());
     match state.as_str() {
-        _ if command == "Sleep" => Wait::Idle,
+        _ if command == "Sleep" => SessionWaitEvent::Idle,
         _ if transaction == "LOCK WAIT" => other("Lock:row"),
-        _ if state.contains("semi-sync") => Wait::Standby,
-        "waiting for backup lock" => Wait::Backup,
-        "commit" | "waiting for handler commit" => Wait::LogSync(COMMIT.to_owned()),
+        _ if state.contains("semi-sync") => SessionWaitEvent::Standby,
+        "waiting for backup lock" => SessionWaitEvent::Backup,
+        "commit" | "waiting for handler commit" => SessionWaitEvent::LogSync(COMMIT.to_owned()),
         "user sleep" => other("Timeout:Sleep"),
         "user lock" => other("Lock:user"),
         "writing to net" | "sending to client" => other("Client:ClientWrite"),
         _ => match state.strip_prefix("waiting for ") {
-            Some(what) => Wait::Other(
+            Some(what) => SessionWaitEvent::Other(
                 what.strip_suffix(" lock")
                     .map_or_else(|| format!("IPC:{what}"), |lock| format!("Lock:{lock}")),
             ),
-            None => Wait::Cpu,
+            None => SessionWaitEvent::Cpu,
         },
     }
 }
@@ -57,7 +57,7 @@ fn number(row: &Row, at: usize) -> u64 {
 }
 
 #[async_trait]
-impl SessionMonitor for Monitor {
+impl SessionMonitor for MysqlSessionMonitor {
     async fn sessions(&self, with_blockers: bool) -> Result<Vec<UserSession>, EngineError> {
         let sql = format!(
             "SELECT id, user, host, db, LEFT(info, 4096), command, state, trx_state, time
@@ -84,11 +84,14 @@ of_users());
         }));
         // In a group commit, only the leading session shows that it waits for the standby. So report all sessions that wait for the
         // log sync as waiting for the standby too.
-        if sessions.iter().any(|it| it.wait == Wait::Standby) {
+        if sessions
+            .iter()
+            .any(|it| it.wait == SessionWaitEvent::Standby)
+        {
             sessions
                 .iter_mut()
-                .filter(|it| matches!(it.wait, Wait::LogSync(_)))
-                .for_each(|it| it.wait = Wait::Standby);
+                .filter(|it| matches!(it.wait, SessionWaitEvent::LogSync(_)))
+                .for_each(|it| it.wait = SessionWaitEvent::Standby);
         }
         if with_blockers {
             let (waits, key) = match self.flavour {

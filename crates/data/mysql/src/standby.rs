@@ -17,8 +17,8 @@ use quorate_engines::{EngineError, fnv1a, millis};
 use crate::accounts::make_certified;
 use crate::admin::literal;
 use crate::flavour::Flavour;
-use crate::running::RunningMysql;
-use crate::unopenable::is_damage;
+use crate::running_server::RunningMysql;
+use crate::unopenable_tables::is_damage;
 
 /// The name prefix of all standby accounts.
 pub(crate) const USER_PREFIX: &str = "rdsstandby_";
@@ -50,7 +50,7 @@ pub fn standby_user(incarnation: &str) -> String {
 
 /// A writer's semi-synchronous replication status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct StandbyState {
+pub struct SemiSyncStatus {
     /// Whether the standby is connected.
     pub connected: bool,
     /// The number of acknowledgements received.
@@ -102,9 +102,9 @@ pub async fn admit_standby(
 ///
 /// # Errors
 /// [`EngineError::Mysql`], [`EngineError::Timeout`].
-pub async fn standby_state(server: &RunningMysql) -> Result<StandbyState, EngineError> {
-    let seen = Counters::read(server).await?;
-    Ok(StandbyState {
+pub async fn standby_state(server: &RunningMysql) -> Result<SemiSyncStatus, EngineError> {
+    let seen = SemiSyncCounters::read(server).await?;
+    Ok(SemiSyncStatus {
         connected: seen.followers > 0,
         answers: seen.answers,
         awaited: seen.waiting > 0,
@@ -187,9 +187,9 @@ async fn pass_barrier(server: &RunningMysql) -> Result<(), EngineError> {
         set(server, forever, true).await?;
     }
     loop {
-        let before = Counters::read(server).await?;
+        let before = SemiSyncCounters::read(server).await?;
         probe(server).await?;
-        let after = Counters::read(server).await?;
+        let after = SemiSyncCounters::read(server).await?;
         // The heartbeat commit proves the standby in sync only if no commit completed unacknowledged meanwhile.
         if after.is_on && after.alone == before.alone {
             return Ok(());
@@ -246,7 +246,7 @@ pub(crate) async fn waits(server: &RunningMysql) -> Result<bool, EngineError> {
 
 /// A server's semi-synchronous replication counters.
 #[derive(Debug, Default)]
-struct Counters {
+struct SemiSyncCounters {
     is_on: bool,
     followers: u64,
     answers: u64,
@@ -255,8 +255,8 @@ struct Counters {
     alone: u64,
 }
 
-impl Counters {
-    async fn read(server: &RunningMysql) -> Result<Counters, EngineError> {
+impl SemiSyncCounters {
+    async fn read(server: &RunningMysql) -> Result<SemiSyncCounters, EngineError> {
         let (prefix, answers) = match server.flavour() {
             Flavour::Mariadb => ("Rpl_semi_sync_master_", "get_ack"),
             // MySQL counts acknowledged commits instead of acknowledgements.
@@ -264,7 +264,7 @@ impl Counters {
         };
         let ask = format!("SHOW GLOBAL STATUS LIKE '{prefix}%'");
         let rows = server.ask("query the standby's status", &ask).await?;
-        let mut counters = Counters::default();
+        let mut counters = SemiSyncCounters::default();
         for row in rows {
             let (name, value): (String, String) = mysql_async::from_row(row);
             let number = || value.parse().unwrap_or_default();

@@ -8,10 +8,10 @@ use std::collections::HashMap;
 use jiff::Timestamp;
 use jiff::tz::{self, Dst, Offset};
 use quorate_engines::EngineError;
-use quorate_engines::zone_names::{ZoneSource, missing_zones};
+use quorate_engines::time_zone_names::{TimeZoneSource, missing_zones};
 
 use crate::admin::literal;
-use crate::running::RunningMysql;
+use crate::running_server::RunningMysql;
 
 /// The latest time zone transition to load: the server's timestamps are 32-bit seconds.
 const SECONDS_MAX: i64 = i32::MAX as i64;
@@ -22,8 +22,8 @@ const COPIES: [&str; 2] = ["posix/", "right/"];
 
 /// The rows of the time zone tables, from 1970 on: the server converts nothing older.
 #[derive(Debug, Default)]
-struct Tables {
-    known: HashMap<Changes, usize>,
+struct TimeZoneTables {
+    known: HashMap<TimeZoneTransitions, usize>,
     zones: Vec<String>,
     names: Vec<String>,
     kinds: Vec<String>,
@@ -41,7 +41,7 @@ pub(crate) async fn load_time_zones(server: &RunningMysql) -> Result<(), EngineE
     if !there.await?.is_empty() {
         return server.take_time_zone().await;
     }
-    let tables = Tables::of_this_host()?;
+    let tables = TimeZoneTables::of_this_host()?;
     for (columns, rows) in [
         (
             "time_zone_transition_type (Time_zone_id, Transition_type_id, `Offset`, Is_DST, Abbreviation)",
@@ -65,16 +65,16 @@ pub(crate) async fn load_time_zones(server: &RunningMysql) -> Result<(), EngineE
     server.take_time_zone().await
 }
 
-impl Tables {
-    fn of_this_host() -> Result<Tables, EngineError> {
-        let mut tables = Tables::default();
+impl TimeZoneTables {
+    fn of_this_host() -> Result<TimeZoneTables, EngineError> {
+        let mut tables = TimeZoneTables::default();
         let mut names: Vec<String> = tz::db().available().map(|name| name.to_string()).collect();
         names.retain(|name| !COPIES.iter().any(|copy| name.starts_with(copy)));
         names.sort();
         let missing = missing_zones(|name| names.iter().any(|own| own.eq_ignore_ascii_case(name)));
         let missing = missing.into_iter().map(|(name, source)| match source {
-            ZoneSource::Alias(other) => (name, tz::db().get(other)),
-            ZoneSource::Bundled(rules) => (name, tz::TimeZone::tzif(name, rules)),
+            TimeZoneSource::Alias(other) => (name, tz::db().get(other)),
+            TimeZoneSource::Bundled(rules) => (name, tz::TimeZone::tzif(name, rules)),
         });
         let own = names.iter().map(|name| (name.as_str(), tz::db().get(name)));
         for (name, zone) in own.chain(missing) {
@@ -88,7 +88,7 @@ impl Tables {
 
     /// Adds a named time zone. Aliases of one zone share its rows.
     fn add(&mut self, name: &str, zone: &tz::TimeZone) -> Result<(), EngineError> {
-        let changes = Changes::of(zone);
+        let changes = TimeZoneTransitions::of(zone);
         let id = match self.known.get(&changes) {
             Some(id) => *id,
             None => {
@@ -105,7 +105,7 @@ impl Tables {
 
 /// A time zone's offsets and transitions, as the server's tables store them.
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Changes {
+struct TimeZoneTransitions {
     /// The offset types: seconds from UTC, whether it is daylight saving time, and the abbreviation. The first type applies before
     /// any transition.
     kinds: Vec<(i32, bool, String)>,
@@ -113,13 +113,13 @@ struct Changes {
     at: Vec<(i64, usize)>,
 }
 
-impl Changes {
-    fn of(zone: &tz::TimeZone) -> Changes {
+impl TimeZoneTransitions {
+    fn of(zone: &tz::TimeZone) -> TimeZoneTransitions {
         let first = zone.to_offset_info(Timestamp::UNIX_EPOCH);
         let kind = |offset: Offset, dst: Dst, name: &str| {
             (offset.seconds(), dst.is_dst(), name.to_owned())
         };
-        let mut changes = Changes {
+        let mut changes = TimeZoneTransitions {
             kinds: vec![kind(first.offset(), first.dst(), first.abbreviation())],
             at: Vec::new(),
         };
@@ -139,7 +139,7 @@ impl Changes {
         changes
     }
 
-    fn write(&self, id: usize, tables: &mut Tables) -> Result<(), EngineError> {
+    fn write(&self, id: usize, tables: &mut TimeZoneTables) -> Result<(), EngineError> {
         for (number, (seconds, is_dst, name)) in self.kinds.iter().enumerate() {
             let is_dst = u8::from(*is_dst);
             let name = literal(name)?;
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn a_zone_has_its_offsets_and_when_they_change() {
-        let tables = Tables::of_this_host().unwrap();
+        let tables = TimeZoneTables::of_this_host().unwrap();
         let name = tables
             .names
             .iter()

@@ -4,12 +4,12 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_engines::guard::{GuardExit, GuardedCommand};
-use quorate_engines::{EngineError, LogTail, NO_SPACE, strays};
+use quorate_engines::supervisor::{SupervisedCommand, SupervisorExit};
+use quorate_engines::{EngineError, LogTail, NO_SPACE, stray_processes};
 
 use crate::flavour::Flavour;
 use crate::paths::MysqlPaths;
-use crate::server::MysqlHost;
+use crate::server::MysqlEnvironment;
 
 const MARIADB_INSTALLER: &str = "mariadb-install-db";
 const MYSQL_INSTALLER: &str = "mysqld-initialize";
@@ -21,12 +21,12 @@ const MYSQL_INSTALLER: &str = "mysqld-initialize";
 /// # Errors
 /// [`EngineError::Tool`], [`EngineError::NoSpace`], [`EngineError::Io`], [`EngineError::AlreadyServed`].
 pub async fn install_in_place(
-    host: &MysqlHost,
+    host: &MysqlEnvironment,
     paths: &MysqlPaths,
     lower_case: Option<&str>,
 ) -> Result<(), EngineError> {
     let data = paths.data();
-    strays::wait_unlocked(paths.folder(), &data).await?;
+    stray_processes::wait_unlocked(paths.folder(), &data).await?;
     empty(&data)?;
     paths.empty_tmp(&host.account)?;
     let mut command: Vec<OsString> = vec![host.install.installer.clone().into()];
@@ -78,7 +78,7 @@ pub(crate) fn option(name: &str, value: &Path) -> OsString {
 
 /// Runs a tool on a server's folder as the engines' account, and waits for it to exit.
 pub(crate) async fn run(
-    host: &MysqlHost,
+    host: &MysqlEnvironment,
     paths: &MysqlPaths,
     tool: &'static str,
     command: Vec<OsString>,
@@ -88,7 +88,7 @@ pub(crate) async fn run(
 
 /// As `run`, for a tool that works while a server is running on the folder.
 pub(crate) async fn run_beside(
-    host: &MysqlHost,
+    host: &MysqlEnvironment,
     paths: &MysqlPaths,
     tool: &'static str,
     command: Vec<OsString>,
@@ -97,7 +97,7 @@ pub(crate) async fn run_beside(
 }
 
 async fn run_with(
-    host: &MysqlHost,
+    host: &MysqlEnvironment,
     paths: &MysqlPaths,
     tool: &'static str,
     command: Vec<OsString>,
@@ -106,7 +106,7 @@ async fn run_with(
     let data = paths.data();
     let log = paths.root().join("log").join(format!("{tool}.log"));
     let (output, tail) = LogTail::open(&log, &host.account)?;
-    let guarded = GuardedCommand {
+    let guarded = SupervisedCommand {
         guard: &host.guard,
         account: &host.account,
         command,
@@ -120,8 +120,8 @@ async fn run_with(
     let started = EngineError::io(format!("start the guard of {tool}"));
     let exit = guarded.spawn().await.map_err(started)?.wait().await;
     match exit {
-        GuardExit::Ended(0) => Ok(()),
-        GuardExit::Locked => Err(EngineError::AlreadyServed { data }),
+        SupervisorExit::Ended(0) => Ok(()),
+        SupervisorExit::Locked => Err(EngineError::AlreadyServed { data }),
         exit => {
             let detail = tail.read();
             Err(if detail.contains(NO_SPACE) {

@@ -3,18 +3,18 @@
 use std::ffi::OsString;
 use std::fs;
 
-use quorate_engines::{Census, EngineError, blocking, durable};
+use quorate_engines::{EngineError, ObjectInventory, blocking, durable_files};
 
 use crate::accounts::convert_master_password;
-use crate::census::{confirm_census, take_census};
 use crate::config::MysqlConfig;
 use crate::flavour::Flavour;
+use crate::object_inventory::{confirm_census, take_census};
 use crate::password::PasswordHash;
 use crate::paths::MysqlPaths;
+use crate::paused_copy::copy_tree;
 use crate::replay::STOP_MAX;
-use crate::running::RunningMysql;
+use crate::running_server::RunningMysql;
 use crate::server::MysqlServer;
-use crate::still::copy_tree;
 use crate::tools::{option, run_beside};
 use crate::upgrade_check::{check_accounts, check_on_later_version, check_transactions};
 
@@ -64,7 +64,7 @@ impl MysqlUpgrade {
     /// # Errors
     /// [`EngineError::ExitedEarly`] with the server's message when the version does not take the data; [`EngineError::Tool`],
     /// [`EngineError::Differs`], [`EngineError::NoSpace`], [`EngineError::Io`].
-    pub async fn bring_over(
+    pub async fn upgrade_data(
         &self,
         earlier: &RunningMysql,
         admin_password: &str,
@@ -93,7 +93,7 @@ impl MysqlUpgrade {
         running.process().stop(STOP_MAX).await?;
         // Sync the whole copy: the server has synced only the files that it changed.
         let data = self.later.paths().data();
-        let synced = blocking(move || durable::sync_below(&data)).await;
+        let synced = blocking(move || durable_files::sync_below(&data)).await;
         synced.map_err(EngineError::io("sync the copy"))
     }
 
@@ -102,7 +102,7 @@ impl MysqlUpgrade {
         &self,
         earlier: &RunningMysql,
         admin_password: &str,
-    ) -> Result<Census, EngineError> {
+    ) -> Result<ObjectInventory, EngineError> {
         let config = MysqlConfig {
             parameters: earlier.config().await.parameters,
             ..self.config.clone()

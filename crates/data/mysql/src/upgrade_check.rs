@@ -6,20 +6,20 @@ use quorate_engines::EngineError;
 
 use crate::accounts::has_recorded_password;
 use crate::admin::identifier;
-use crate::checksums::{SESSION, column};
 use crate::config::MysqlConfig;
 use crate::flavour::Flavour;
 use crate::install::MysqlVersion;
 use crate::password::{NATIVE, PasswordHash};
 use crate::paths::MysqlPaths;
+use crate::paused_copy::copy_tree;
 use crate::replay::{START_MAX, STOP_MAX};
-use crate::running::RunningMysql;
+use crate::running_server::RunningMysql;
 use crate::server::MysqlServer;
-use crate::sql::admin_password;
-use crate::still::copy_tree;
+use crate::sql_server_impl::admin_password;
 use crate::table_case::LOWER_CASE;
+use crate::table_checksums::{SESSION, column};
 use crate::tools::install_in_place;
-use crate::unparsable::Program;
+use crate::unparsable_programs::StoredProgram;
 
 /// The first MySQL version without native password authentication.
 const WITHOUT_NATIVE: MysqlVersion = MysqlVersion(9, 0, 0);
@@ -149,7 +149,7 @@ async fn unparsable_programs(
         // An event's time zone comes before its text.
         let text_at = if kind == "EVENT" { 3 } else { 2 };
         for row in definitions {
-            let program = Program::new(column(&row, text_at), &column(&row, 1))?;
+            let program = StoredProgram::new(column(&row, text_at), &column(&row, 1))?;
             if let Some(error) = program.syntax_error(&parser).await?
                 && program.syntax_error(&running.session()).await?.is_none()
             {

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use mysql_async::Row;
-use quorate_engines::{EngineError, SettingContext, SettingInfo, SettingType, said_by};
+use quorate_engines::{EngineError, SettingContext, SettingInfo, SettingType, output_of};
 
 use crate::flavour::Flavour;
 use crate::install::MysqlInstall;
 use crate::parameter_names::{ISOLATION, MARIADB_ISOLATION, TIME_ZONE, is_of_characters};
 use crate::parameters::SET_AT_START;
-use crate::running::RunningMysql;
+use crate::running_server::RunningMysql;
 
 const DOING: &str = "ask for the variables";
 /// Maximum values of an enumeration; there are some 110 locales.
@@ -120,7 +120,7 @@ impl RunningMysql {
             &["--no-defaults", "--verbose", "--help"],
             &[],
         );
-        let help = tokio::task::spawn_blocking(move || said_by(&mut help)).await;
+        let help = tokio::task::spawn_blocking(move || output_of(&mut help)).await;
         let help = help
             .expect("running a program does not panic")
             .map_err(EngineError::io(DOING))?;

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use quorate_engines::guard::GuardProgram;
-use quorate_engines::logins::TokenLogins;
-use quorate_engines::{Deadline, EngineAccount, Limits, MemberPaths};
-use quorate_postgres::{PostgresConfig, PostgresHost, PostgresServer, find_postgres};
+use quorate_engines::logins::TokenLoginMode;
+use quorate_engines::supervisor::SupervisorProgram;
+use quorate_engines::{CgroupLimits, EngineAccount, LeaseDeadline, MemberPaths};
+use quorate_postgres::{PostgresConfig, PostgresEnvironment, PostgresServer, find_postgres};
 
 /// The interval between renewals of the test node's lease.
 const RENEWAL: Duration = Duration::from_millis(100);
@@ -19,7 +19,7 @@ const READY_WITHIN: Duration = Duration::from_secs(30);
 fn main() -> ExitCode {
     let mut args = env::args_os().skip(1);
     match args.next().as_deref().and_then(|mode| mode.to_str()) {
-        Some("guard") => quorate_engines::guard::main(args),
+        Some("guard") => quorate_engines::supervisor::main(args),
         Some("node") => match node(args.collect()) {
             Ok(()) => ExitCode::SUCCESS,
             Err(why) => {
@@ -45,10 +45,10 @@ async fn node(args: Vec<OsString>) -> Result<(), Box<dyn std::error::Error>> {
     let lease = Duration::from_millis(text(2).parse()?);
     let account = EngineAccount::resolve(None)?;
     let paths = MemberPaths::new(Path::new(&root), &account)?;
-    let host = PostgresHost {
+    let host = PostgresEnvironment {
         install: find_postgres(&[])?.remove(0),
         account,
-        guard: GuardProgram::own(),
+        guard: SupervisorProgram::own(),
         modules: root.with_file_name("modules"),
     };
     let config = PostgresConfig {
@@ -57,20 +57,24 @@ async fn node(args: Vec<OsString>) -> Result<(), Box<dyn std::error::Error>> {
         parameters: BTreeMap::new(),
         tls: paths.server_tls(),
         force_ssl: false,
-        token_logins: TokenLogins::Off,
+        token_logins: TokenLoginMode::Off,
         upstream: None,
         synchronous_standby: None,
         full_page_writes: true,
         shares_files: false,
         waits_for_upstream: false,
     };
-    let server = PostgresServer::new(host, paths, Limits::default());
-    let first = Deadline::after(lease + READY_WITHIN);
+    let server = PostgresServer::new(host, paths, CgroupLimits::default());
+    let first = LeaseDeadline::after(lease + READY_WITHIN);
     let running = server.start(config, Some(first), READY_WITHIN).await?;
-    running.process().set_lease(Some(Deadline::after(lease)));
+    running
+        .process()
+        .set_lease(Some(LeaseDeadline::after(lease)));
     tokio::fs::write(root.join("ready"), "").await?;
     loop {
         tokio::time::sleep(RENEWAL).await;
-        running.process().set_lease(Some(Deadline::after(lease)));
+        running
+            .process()
+            .set_lease(Some(LeaseDeadline::after(lease)));
     }
 }

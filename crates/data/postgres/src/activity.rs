@@ -1,10 +1,10 @@
 //! A server's statistics.
 
-use quorate_engines::{Activity, EngineError, IoTime, LogUsage};
+use quorate_engines::{EngineError, IoTime, LogUsage, ServerActivityStats};
 use tokio_postgres::Client;
 
-use crate::probe::USERS_SLOTS;
-use crate::probe::ask;
+use crate::status_queries::USERS_SLOTS;
+use crate::status_queries::ask;
 use crate::{ADMIN_DATABASE, ADMIN_ROLE};
 
 const DOING: &str = "read the statistics";
@@ -26,7 +26,7 @@ const WRITES: &str =
 /// Counts page writes before version 16, which has no timing for them.
 const UNTIMED_WRITES: &str = "SELECT (buffers_checkpoint + buffers_clean + buffers_backend)::float8, NULL::float8 FROM pg_stat_bgwriter";
 
-pub(crate) async fn read(admin: &Client) -> Result<Activity, EngineError> {
+pub(crate) async fn read(admin: &Client) -> Result<ServerActivityStats, EngineError> {
     let row = ask(
         admin,
         DOING,
@@ -50,7 +50,7 @@ pub(crate) async fn read(admin: &Client) -> Result<Activity, EngineError> {
             seconds: seconds?,
         })
     };
-    Ok(Activity {
+    Ok(ServerActivityStats {
         connections: totals[0],
         active: totals[1],
         blocked: totals[2],
@@ -65,7 +65,7 @@ pub(crate) async fn read(admin: &Client) -> Result<Activity, EngineError> {
         write_time: time(writes.get(0), writes.get(1)),
 
         page_bytes: totals[10],
-        ..Activity::default()
+        ..ServerActivityStats::default()
     })
 }
 

@@ -34,7 +34,7 @@ pub(crate) struct AdminConnections {
 
 /// Whether the commits of a connection wait for the synchronous standby.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Commits {
+pub(crate) enum CommitWaitMode {
     /// The connection's commits return after the local WAL flush, so the administrator never hangs on a dead synchronous standby.
     Local,
     /// Commits wait for the synchronous standby, whatever the parameters say.
@@ -55,16 +55,16 @@ impl AdminConnections {
     }
 
     /// The cached connection, reopened if it is broken.
-    pub(crate) async fn kept(&self) -> Result<Arc<Client>, EngineError> {
+    pub(crate) async fn cached_connection(&self) -> Result<Arc<Client>, EngineError> {
         let mut kept = self.kept.lock().await;
         if let Some(client) = kept.as_ref().filter(|client| !client.is_closed()) {
             return Ok(Arc::clone(client));
         }
         let failed = sql_error("connect as the administrator");
-        let client = match self.connect(ADMIN_DATABASE, Commits::Local).await {
+        let client = match self.connect(ADMIN_DATABASE, CommitWaitMode::Local).await {
             // Do not cache this fallback connection: later callers need the tables in the administrator's database.
             Err(error) if error.code() == Some(&SqlState::INVALID_CATALOG_NAME) => {
-                let first = self.connect(FIRST_DATABASE, Commits::Local).await;
+                let first = self.connect(FIRST_DATABASE, CommitWaitMode::Local).await;
                 return first.map(Arc::new).map_err(failed);
             }
             client => Arc::new(client.map_err(failed)?),
@@ -76,7 +76,7 @@ impl AdminConnections {
     /// Opens a new connection to the administrator's database, or to `postgres` if that does not exist yet.
     pub(crate) async fn connect_somewhere(
         &self,
-        commits: Commits,
+        commits: CommitWaitMode,
     ) -> Result<Client, tokio_postgres::Error> {
         match self.connect(ADMIN_DATABASE, commits).await {
             Err(error) if error.code() == Some(&SqlState::INVALID_CATALOG_NAME) => {
@@ -90,11 +90,11 @@ impl AdminConnections {
     pub(crate) async fn connect(
         &self,
         database: &str,
-        commits: Commits,
+        commits: CommitWaitMode,
     ) -> Result<Client, tokio_postgres::Error> {
         let commits = match commits {
-            Commits::Local => "local",
-            Commits::Synchronous => "on",
+            CommitWaitMode::Local => "local",
+            CommitWaitMode::Synchronous => "on",
         };
         // Fix `search_path` and others, which users' databases may override.
         let options = format!(

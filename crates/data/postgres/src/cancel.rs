@@ -15,8 +15,8 @@ use quorate_engines::{EngineError, millis};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::probe;
-use crate::running::RunningPostgres;
+use crate::running_server::RunningPostgres;
+use crate::status_queries;
 
 /// Valid sizes of a cancel request. It has length, code and process id, four bytes each, most significant byte first; then the
 /// key: four bytes, up to 256 from protocol 3.2 on (PostgreSQL 18, "Message Formats", CancelRequest).
@@ -47,7 +47,10 @@ impl RunningPostgres {
         };
         let listen = self.config.lock().await.listen;
         let admin = self.admin().await?;
-        if probe::is_committing(&admin, pid).await?.unwrap_or(true) {
+        if status_queries::is_committing(&admin, pid)
+            .await?
+            .unwrap_or(true)
+        {
             return Ok(CancelOutcome::Dropped);
         }
         let deliver = async {

@@ -11,12 +11,12 @@ use std::fmt::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use quorate_engines::logins::TokenLogins;
-use quorate_engines::{EngineAccount, EngineError, MemberPaths, TlsFiles, durable, owners};
+use quorate_engines::logins::TokenLoginMode;
+use quorate_engines::{EngineAccount, EngineError, MemberPaths, TlsFiles, durable_files, user_ids};
 
-use crate::conninfo::Upstream;
-use crate::modules::Modules;
+use crate::conninfo::UpstreamSettings;
 use crate::preload::preloaded;
+use crate::preload_modules::PreloadModulePaths;
 use crate::shared_standby::PAUSE_COMMAND;
 use crate::token_users::token_rules;
 use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE};
@@ -66,9 +66,9 @@ pub struct PostgresConfig {
     /// Whether clients must use TLS (`rds.force_ssl`).
     pub force_ssl: bool,
     /// The IAM token authentication settings, for members of the role `rds_iam`.
-    pub token_logins: TokenLogins,
+    pub token_logins: TokenLoginMode,
     /// The server to follow; `None` for one that takes writes.
-    pub upstream: Option<Upstream>,
+    pub upstream: Option<UpstreamSettings>,
     /// Whether the server starts in standby mode without an `upstream`. It then replays its local WAL, and accepts no writes.
     pub waits_for_upstream: bool,
     /// The application name of the follower that each commit waits for.
@@ -93,7 +93,7 @@ impl PostgresConfig {
     pub(crate) fn render(
         &self,
         paths: &MemberPaths,
-        modules: &Modules,
+        modules: &PreloadModulePaths,
     ) -> Result<String, EngineError> {
         let mut owned = self.owned(paths);
         owned.extend(self.owned_while_sharing());
@@ -205,7 +205,7 @@ impl PostgresConfig {
         let follow = self.upstream.as_ref();
         owned.insert(
             "primary_conninfo",
-            follow.map(Upstream::conninfo).unwrap_or_default(),
+            follow.map(UpstreamSettings::conninfo).unwrap_or_default(),
         );
         let slot = follow.and_then(|upstream| upstream.slot.clone());
         owned.insert("primary_slot_name", slot.unwrap_or_default());
@@ -269,7 +269,7 @@ impl PostgresConfig {
         &self,
         paths: &MemberPaths,
         account: &EngineAccount,
-        modules: &Modules,
+        modules: &PreloadModulePaths,
         follow: Option<bool>,
     ) -> Result<(), EngineError> {
         let data = paths.data();
@@ -289,7 +289,7 @@ impl PostgresConfig {
         let signal = data.join("standby.signal");
         match follow {
             Some(true) => account.write_private(&signal, ""),
-            Some(false) => durable::remove(&signal)
+            Some(false) => durable_files::remove(&signal)
                 .map_err(EngineError::io(format!("remove {}", signal.display()))),
             None => Ok(()),
         }
@@ -307,7 +307,7 @@ fn render_ident(account: &EngineAccount) -> String {
     users.extend(
         account
             .is_per_resource()
-            .then(|| format!("/{}", owners::NAME_PATTERN)),
+            .then(|| format!("/{}", user_ids::NAME_PATTERN)),
     );
     users.sort();
     users.dedup();

@@ -30,7 +30,7 @@ fn config(parameters: &[(&str, &str)]) -> PostgresConfig {
             .collect(),
         tls: tls(),
         force_ssl: true,
-        token_logins: TokenLogins::Off,
+        token_logins: TokenLoginMode::Off,
         upstream: None,
         synchronous_standby: None,
         full_page_writes: true,
@@ -83,7 +83,7 @@ fn owned_settings_cannot_be_overridden() {
             ("work_mem", "64MB"),
             ("wal_keep_size", "1GB"),
         ])
-        .render(&paths(), &Modules::default())
+        .render(&paths(), &PreloadModulePaths::default())
         .unwrap(),
     );
     let expected = [
@@ -106,11 +106,11 @@ fn owned_settings_cannot_be_overridden() {
 
 #[test]
 fn the_modules_are_loaded_before_what_the_user_asks_for() {
-    let both = Modules {
+    let both = PreloadModulePaths {
         commit_guard: Some(PathBuf::from("/m/g.so")),
         master_user: Some(PathBuf::from("/m/u.so")),
     };
-    let none = Modules::default();
+    let none = PreloadModulePaths::default();
     let preload = |parameters: &[(&str, &str)], modules| {
         let text = config(parameters).render(&paths(), modules).unwrap();
         parse(&text).get(PRELOAD).cloned()
@@ -132,7 +132,7 @@ fn the_modules_are_loaded_before_what_the_user_asks_for() {
 #[test]
 fn logical_replication_raises_the_wal_level() {
     let rendered = config(&[("rds.logical_replication", "1")])
-        .render(&paths(), &Modules::default())
+        .render(&paths(), &PreloadModulePaths::default())
         .unwrap();
     assert_eq!(parse(&rendered)["wal_level"], "logical");
 }
@@ -152,14 +152,14 @@ fn directives_and_strange_names_are_refused() {
     ] {
         assert!(
             config(&[(name, "x")])
-                .render(&paths(), &Modules::default())
+                .render(&paths(), &PreloadModulePaths::default())
                 .is_err(),
             "{name}"
         );
     }
     assert!(
         config(&[("work_mem", "1\0")])
-            .render(&paths(), &Modules::default())
+            .render(&paths(), &PreloadModulePaths::default())
             .is_err()
     );
 }
@@ -168,7 +168,7 @@ fn directives_and_strange_names_are_refused() {
 fn the_upstream_and_the_standby_are_quoted_twice() {
     let mut config = config(&[]);
     config.synchronous_standby = Some(String::from("m\"2"));
-    config.upstream = Some(Upstream {
+    config.upstream = Some(UpstreamSettings {
         host: String::from("127.0.2.1"),
         port: 5433,
         server_name: Some(String::from("orders.internal")),
@@ -177,7 +177,11 @@ fn the_upstream_and_the_standby_are_quoted_twice() {
         tls: tls(),
         connect_timeout: Duration::from_secs(3),
     });
-    let settings = parse(&config.render(&paths(), &Modules::default()).unwrap());
+    let settings = parse(
+        &config
+            .render(&paths(), &PreloadModulePaths::default())
+            .unwrap(),
+    );
     assert_eq!(
         settings["synchronous_standby_names"],
         "FIRST 1 (\"m\"\"2\")"
@@ -200,7 +204,7 @@ fn clients_without_tls_are_let_in_only_when_allowed() {
 #[test]
 fn members_of_rds_iam_are_looked_for_before_everybody() {
     let mut config = config(&[]);
-    config.token_logins = TokenLogins::Refused;
+    config.token_logins = TokenLoginMode::Refused;
     let rules = config.render_hba();
     let all = rules.find("hostssl all         all").unwrap();
     assert!(rules.find("+rds_iam").unwrap() < all);
@@ -209,7 +213,7 @@ fn members_of_rds_iam_are_looked_for_before_everybody() {
 proptest! {
     #[test]
     fn any_value_reads_back_as_it_was(value in "[^\0]{0,60}") {
-        let rendered = config(&[("application_name", &value)]).render(&paths(), &Modules::default()).unwrap();
+        let rendered = config(&[("application_name", &value)]).render(&paths(), &PreloadModulePaths::default()).unwrap();
         // Split the rendered configuration into lines as PostgreSQL's parser does: at line feeds only.
         let kept: Vec<&str> = rendered.split('\n').filter(|l| l.starts_with("application_name")).collect();
         prop_assert_eq!(kept.len(), 1);

@@ -12,7 +12,7 @@ const FOLLOWER_OPTIONS: &str = "-c wal_sender_timeout=5s -c tcp_keepalives_idle=
 
 /// The connection settings for the server that a replica replicates from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Upstream {
+pub struct UpstreamSettings {
     /// The replication source's IP address, or a name that the system resolves.
     pub host: String,
     /// The replication source's port.
@@ -29,7 +29,7 @@ pub struct Upstream {
     pub connect_timeout: Duration,
 }
 
-impl Upstream {
+impl UpstreamSettings {
     /// The connection string; it holds no secret.
     #[must_use]
     pub fn conninfo(&self) -> String {

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use quorate_engines::{EngineError, EngineRoot, MountView, Place, said_by};
+use quorate_engines::{EngineError, EngineRootfs, InstallLocation, MountView, output_of};
 
 /// The executables that a PostgreSQL installation must have to be usable.
 const PROGRAMS: [&str; 6] = [
@@ -57,7 +57,7 @@ impl fmt::Display for EngineVersion {
 /// A complete installation of PostgreSQL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PostgresInstall {
-    place: Place,
+    place: InstallLocation,
     bin: PathBuf,
     version: EngineVersion,
     asks_directories: bool,
@@ -71,15 +71,15 @@ impl PostgresInstall {
     /// # Errors
     /// [`EngineError::NotInstalled`] names the executable that is missing, or the version that cannot be read.
     pub fn open(bin: &Path) -> Result<PostgresInstall, EngineError> {
-        PostgresInstall::inspect(Place::default(), bin)
+        PostgresInstall::inspect(InstallLocation::default(), bin)
     }
 
     /// The complete installations in an engine root (unpacked image), newest version first.
     ///
     /// # Errors
     /// [`EngineError::Root`] when the root has an installation that cannot be run on this host, or is too old.
-    pub fn open_in(root: &EngineRoot) -> Result<Vec<PostgresInstall>, EngineError> {
-        let place = Place::within(root);
+    pub fn open_in(root: &EngineRootfs) -> Result<Vec<PostgresInstall>, EngineError> {
+        let place = InstallLocation::within(root);
         let debian = root.names(Path::new(DEBIAN_ROOT)).into_iter();
         let debian = debian.map(|major| Path::new(DEBIAN_ROOT).join(major).join("bin"));
         let bins = debian.chain(ROOT_BINS.map(PathBuf::from));
@@ -112,13 +112,13 @@ impl PostgresInstall {
         PostgresInstall::inspect(self.place.clone(), &self.bin)
     }
 
-    fn inspect(place: Place, bin: &Path) -> Result<PostgresInstall, EngineError> {
+    fn inspect(place: InstallLocation, bin: &Path) -> Result<PostgresInstall, EngineError> {
         let wrong = |detail: String| EngineError::NotInstalled { detail };
         if let Some(missing) = PROGRAMS.iter().find(|name| !place.is_file(&bin.join(name))) {
             return Err(wrong(format!("`{}` has no {missing}", bin.display())));
         }
         let stamp = place.stamp(&bin.join("postgres"));
-        let text = said_by(&mut place.command(&bin.join("postgres"), &["--version"], &[]))
+        let text = output_of(&mut place.command(&bin.join("postgres"), &["--version"], &[]))
             .map_err(|error| wrong(format!("{}/postgres cannot be run: {error}", bin.display())))?;
         let version = parse_version(&text).ok_or_else(|| {
             wrong(format!(
@@ -188,7 +188,7 @@ impl PostgresInstall {
 
     /// The engine root (unpacked image) that contains the installation; none if it is on the host.
     #[must_use]
-    pub fn root(&self) -> Option<&EngineRoot> {
+    pub fn root(&self) -> Option<&EngineRootfs> {
         self.place.root()
     }
 
@@ -210,7 +210,7 @@ impl PostgresInstall {
     }
 
     /// Where the installation is: on the host, or in an unpacked container image.
-    pub(crate) fn place(&self) -> &Place {
+    pub(crate) fn place(&self) -> &InstallLocation {
         &self.place
     }
 
@@ -316,7 +316,7 @@ mod tests {
         assert!(found[0].asks_directories());
         let prefix = tempfile::tempdir().unwrap();
         let elsewhere = PostgresInstall {
-            place: Place::default(),
+            place: InstallLocation::default(),
             bin: prefix.path().join("bin"),
             version: found[0].version(),
             stamp: None,

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use quorate_engines::{EngineError, ReplayWait, millis};
 
-use crate::probe::{ask, get, position, unexpected};
-use crate::running::RunningPostgres;
+use crate::running_server::RunningPostgres;
+use crate::status_queries::{ask, get, position, unexpected};
 
 /// How far a follower lags behind what it knows of its upstream.
 #[derive(Debug, Clone, Copy, PartialEq)]

@@ -11,9 +11,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use flate2::read::GzDecoder;
-use quorate_engines::{EngineAccount, durable, make_open_dir};
+use quorate_engines::{EngineAccount, durable_files, make_open_dir};
 
-use crate::server::PostgresHost;
+use crate::server::PostgresEnvironment;
 
 /// The host's locale folder. It follows ours in `LOCPATH`, because older C libraries load `C.UTF-8` from it.
 const HOSTS_OWN: &str = "/usr/lib/locale";
@@ -48,14 +48,14 @@ pub(crate) fn are_used(data: &Path) -> bool {
 
 /// Marks a data folder as created with the bundled locales.
 pub(crate) fn mark(data: &Path, account: &EngineAccount) -> io::Result<()> {
-    durable::write_atomically(&data.join(MARK), b"1\n", 0o600, account)
+    durable_files::write_atomically(&data.join(MARK), b"1\n", 0o600, account)
 }
 
 /// The command prefix that makes a program find the bundled locales.
 ///
 /// # Errors
 /// When the bundled locales cannot be put into the folder of modules.
-pub(crate) fn before_command(host: &PostgresHost) -> io::Result<Vec<OsString>> {
+pub(crate) fn before_command(host: &PostgresEnvironment) -> io::Result<Vec<OsString>> {
     let mut variable = OsString::from("LOCPATH=");
     variable.push(provide(&host.modules)?);
     variable.push(":");
@@ -64,7 +64,10 @@ pub(crate) fn before_command(host: &PostgresHost) -> io::Result<Vec<OsString>> {
 }
 
 /// The command prefix that selects Quorate's bundled locales, if this data folder was created with them; otherwise empty.
-pub(crate) fn before_command_on(host: &PostgresHost, data: &Path) -> io::Result<Vec<OsString>> {
+pub(crate) fn before_command_on(
+    host: &PostgresEnvironment,
+    data: &Path,
+) -> io::Result<Vec<OsString>> {
     if are_used(data) {
         before_command(host)
     } else {
@@ -100,7 +103,7 @@ fn provide(modules: &Path) -> io::Result<PathBuf> {
     }
     let taken = fs::rename(&growing, &folder);
     if taken.is_err() {
-        durable::remove_tree(&growing)?;
+        durable_files::remove_tree(&growing)?;
     }
     match taken {
         Err(error) if !folder.is_dir() => Err(error),

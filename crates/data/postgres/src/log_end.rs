@@ -4,29 +4,32 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_engines::{EngineError, TimelineId, WalPlace, WalPosition};
-use quorate_integrity::{BadPage, LogScan, PageFault, RemovalSearch, WalFiles};
+use quorate_engines::{EngineError, TimelineId, TimelineWalPosition, WalPosition};
+use quorate_integrity::{BadPage, LogScanResult, PageFault, WalFiles, WalRemovalSearch};
 
-use crate::archiving::{LOG_FOLDER, newest_timeline, read_history};
 use crate::controldata::ControlData;
-use crate::timelines::{Ancestry, history_file, is_whole_history};
-use crate::wal::Wal;
+use crate::timelines::{TimelineHistory, history_file, is_whole_history};
+use crate::wal::WalReader;
+use crate::wal_archiving::{LOG_FOLDER, newest_timeline, read_history};
 
 /// The end that the WAL on the folder's newest timeline claims to have; none if it does not continue the last checkpoint. This is
 /// quick, and verifies no checksum. Blocks.
 ///
 /// # Errors
 /// [`EngineError::Io`].
-pub fn wal_end(data: &Path, control: &ControlData) -> Result<Option<WalPlace>, EngineError> {
+pub fn wal_end(
+    data: &Path,
+    control: &ControlData,
+) -> Result<Option<TimelineWalPosition>, EngineError> {
     let folder = data.join(LOG_FOLDER);
     let Some(ancestry) = newest_ancestry(&folder, control)? else {
         return Ok(None);
     };
     let timeline = ancestry.timeline();
-    let end = Wal::new(&folder, ancestry, control.segment_bytes).end(control.checkpoint);
+    let end = WalReader::new(&folder, ancestry, control.segment_bytes).end(control.checkpoint);
     Ok(end
         .map_err(EngineError::io(format!("read {}", folder.display())))?
-        .map(|position| WalPlace { timeline, position }))
+        .map(|position| TimelineWalPosition { timeline, position }))
 }
 
 /// How far replay would get from the record at `start`, with all checksums verified. None for a base backup that has not started
@@ -38,7 +41,7 @@ pub fn scan_wal(
     data: &Path,
     control: &ControlData,
     start: WalPosition,
-) -> Result<Option<LogScan>, EngineError> {
+) -> Result<Option<LogScanResult>, EngineError> {
     scan_and_search(data, control, start, None)
 }
 
@@ -64,7 +67,7 @@ pub fn removed_by_wal(
     start: WalPosition,
     files: &[PathBuf],
 ) -> Result<BTreeSet<PathBuf>, EngineError> {
-    let mut search = RemovalSearch::of(files);
+    let mut search = WalRemovalSearch::of(files);
     Ok(
         match scan_and_search(data, control, start, Some(&mut search))? {
             Some(_) => search.removed,
@@ -77,13 +80,13 @@ fn scan_and_search(
     data: &Path,
     control: &ControlData,
     start: WalPosition,
-    mut search: Option<&mut RemovalSearch>,
-) -> Result<Option<LogScan>, EngineError> {
+    mut search: Option<&mut WalRemovalSearch>,
+) -> Result<Option<LogScanResult>, EngineError> {
     if data.join("backup_label").exists() {
         return Ok(None);
     }
     let folder = data.join(LOG_FOLDER);
-    let mut best: Option<LogScan> = None;
+    let mut best: Option<LogScanResult> = None;
     // A follower learns of a new timeline before it has that timeline's files.
     let mut next = newest_ancestry(&folder, control)?;
     while let Some(ancestry) = next.filter(|it| it.timeline() >= control.timeline) {
@@ -96,8 +99,9 @@ fn scan_and_search(
         next = ancestry.parent().map(|(parent, _)| parent);
     }
     // After a clean shutdown nothing follows the checkpoint, whatever an earlier crash has left there.
-    let is_clean = |scan: &LogScan| control.state == "shut down" && scan.end > control.checkpoint.0;
-    Ok(best.map(|scan| LogScan {
+    let is_clean =
+        |scan: &LogScanResult| control.state == "shut down" && scan.end > control.checkpoint.0;
+    Ok(best.map(|scan| LogScanResult {
         has_hole: scan.has_hole && !is_clean(&scan),
         ..scan
     }))
@@ -121,14 +125,20 @@ pub fn damaged_history(data: &Path, control: &ControlData) -> Result<Option<BadP
 }
 
 /// Takes the newest timeline from the history files: the control file records a promotion only at the next checkpoint.
-fn newest_ancestry(folder: &Path, control: &ControlData) -> Result<Option<Ancestry>, EngineError> {
+fn newest_ancestry(
+    folder: &Path,
+    control: &ControlData,
+) -> Result<Option<TimelineHistory>, EngineError> {
     let failed = || EngineError::io(format!("read {}", folder.display()));
     let mut timeline = control.timeline;
     for entry in fs::read_dir(folder).map_err(failed())? {
         let name = entry.map_err(failed())?.file_name();
         timeline = timeline.max(name.to_str().and_then(history_of).unwrap_or(timeline));
     }
-    Ok(Ancestry::parse(&read_history(folder, timeline)?, timeline))
+    Ok(TimelineHistory::parse(
+        &read_history(folder, timeline)?,
+        timeline,
+    ))
 }
 
 /// The timeline whose history file has this name.

@@ -6,17 +6,17 @@ use std::path::Path;
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_engines::{Checksums, EngineError, StopMode, TimelineId, WalPosition};
+use quorate_engines::{EngineError, StopMode, TableChecksums, TimelineId, WalPosition};
 
-use crate::admin::Commits;
-use crate::archiving::{LOG_FOLDER, newest_timeline, read_history};
+use crate::admin::CommitWaitMode;
 use crate::config::PostgresConfig;
 use crate::controldata::{ControlData, raise_to};
-use crate::running::RunningPostgres;
-use crate::seen::Seen;
+use crate::mvcc_snapshot::MvccSnapshot;
+use crate::running_server::RunningPostgres;
 use crate::server::PostgresServer;
-use crate::timelines::{Ancestry, history_file};
-use crate::wal::{Backup, Survey, Wal};
+use crate::timelines::{TimelineHistory, history_file};
+use crate::wal::{BackupStartPositions, WalReader, WalScanResult};
+use crate::wal_archiving::{LOG_FOLDER, newest_timeline, read_history};
 
 const POLL_EVERY: Duration = Duration::from_millis(20);
 /// How long the replay of a log may take.
@@ -27,7 +27,7 @@ impl RunningPostgres {
     /// Waits until the server responds, even if it still rejects logins. A signal before that would kill it.
     async fn wait_listening(&self) -> Result<(), EngineError> {
         loop {
-            match self.admin.connect_somewhere(Commits::Local).await {
+            match self.admin.connect_somewhere(CommitWaitMode::Local).await {
                 Err(error) if error.as_db_error().is_none() => {}
                 _ => return Ok(()),
             }
@@ -93,25 +93,28 @@ impl PostgresServer {
         &self,
         config: PostgresConfig,
         control: &ControlData,
-        sums: &mut Checksums,
+        sums: &mut TableChecksums,
     ) -> Result<(), EngineError> {
         let unreached = || EngineError::Replay {
             why: String::from("the log does not have the time of the checksums"),
         };
-        let seen = Seen::parse(&sums.seen).ok_or_else(unreached)?;
+        let seen = MvccSnapshot::parse(&sums.seen).ok_or_else(unreached)?;
         let read = self.read_log(control, move |wal, backup| {
-            Ok((wal.survey(backup, None)?, wal.last_seen(backup, &seen)?))
+            Ok((
+                wal.survey(backup, None)?,
+                wal.last_visible_commit(backup, &seen)?,
+            ))
         });
         let (survey, last) = read.await?;
         let target = target_at(last.at.ok_or_else(unreached)?);
-        sums.doubt(|_| last.has_others);
+        sums.mark_unreliable(|_| last.has_others);
         self.recover(config, &survey, Some(target)).await
     }
 
     async fn read_log<T: Send + 'static>(
         &self,
         control: &ControlData,
-        read: impl FnOnce(&mut Wal<'_>, Backup) -> io::Result<T> + Send + 'static,
+        read: impl FnOnce(&mut WalReader<'_>, BackupStartPositions) -> io::Result<T> + Send + 'static,
     ) -> Result<T, EngineError> {
         let data = self.paths().data();
         let consistent_at = control.min_recovery_end;
@@ -123,7 +126,7 @@ impl PostgresServer {
     async fn recover(
         &self,
         mut config: PostgresConfig,
-        survey: &Survey,
+        survey: &WalScanResult,
         target: Option<(&str, String)>,
     ) -> Result<(), EngineError> {
         self.account()
@@ -158,23 +161,27 @@ fn target_at(last: WalPosition) -> (&'static str, String) {
 fn prepare_log<T>(
     data: &Path,
     consistent_at: WalPosition,
-    read: impl FnOnce(&mut Wal<'_>, Backup) -> io::Result<T>,
+    read: impl FnOnce(&mut WalReader<'_>, BackupStartPositions) -> io::Result<T>,
 ) -> Result<T, EngineError> {
     let folder = data.join(LOG_FOLDER);
     let failed = || EngineError::io(format!("look through {}", folder.display()));
     let newest = write_ancestors(&folder).map_err(failed())?;
     let segment_bytes = fill_segments(&folder).map_err(failed())?;
     let label = fs::read_to_string(data.join("backup_label")).map_err(failed())?;
-    let ancestry = Ancestry::parse(&read_history(&folder, newest)?, newest);
+    let ancestry = TimelineHistory::parse(&read_history(&folder, newest)?, newest);
     let (Some(start), Some(ancestry), 1..) = (backup_start(&label), ancestry, segment_bytes) else {
         let why = String::from("the snapshot does not say where its log begins");
         return Err(EngineError::Replay { why });
     };
-    let backup = Backup {
+    let backup = BackupStartPositions {
         start,
         consistent_at,
     };
-    read(&mut Wal::new(&folder, ancestry, segment_bytes), backup).map_err(failed())
+    read(
+        &mut WalReader::new(&folder, ancestry, segment_bytes),
+        backup,
+    )
+    .map_err(failed())
 }
 
 /// Reads `START WAL LOCATION: 0/2000028 (file …)`.

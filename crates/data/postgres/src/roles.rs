@@ -10,16 +10,16 @@
 use quorate_engines::EngineError;
 use tokio_postgres::Client;
 
-use crate::admin::Commits;
+use crate::admin::CommitWaitMode;
 use crate::discover::EngineVersion;
 use crate::error::sql_error;
-use crate::running::RunningPostgres;
-use crate::upkeep::keep_up;
+use crate::running_server::RunningPostgres;
+use crate::startup_migrations::run_migrations;
 use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE};
 
 /// An instance's initial roles and database.
 #[derive(Debug, Clone)]
-pub struct Bootstrap {
+pub struct BootstrapSettings {
     /// The server's version.
     pub version: EngineVersion,
     /// The master user's name.
@@ -48,10 +48,13 @@ const OUTWARD_ROLES: &str =
 ///
 /// # Errors
 /// [`EngineError::Sql`]; [`EngineError::Parameter`] when the verifier is invalid.
-pub async fn bootstrap(server: &RunningPostgres, want: &Bootstrap) -> Result<(), EngineError> {
+pub async fn bootstrap(
+    server: &RunningPostgres,
+    want: &BootstrapSettings,
+) -> Result<(), EngineError> {
     check_verifier(&want.master_verifier)?;
     let connect = |database: &'static str| async move {
-        let made = server.admin.connect(database, Commits::Local).await;
+        let made = server.admin.connect(database, CommitWaitMode::Local).await;
         made.map_err(sql_error(format!("connect to the database {database}")))
     };
     let first = connect("postgres").await?;
@@ -65,7 +68,7 @@ pub async fn bootstrap(server: &RunningPostgres, want: &Bootstrap) -> Result<(),
     )
     .await?;
     // Set up the templates before creating the first database, which inherits their objects.
-    keep_up(server, want.in_each_database).await?;
+    run_migrations(server, want.in_each_database).await?;
     let admin = connect(ADMIN_DATABASE).await?;
     let mut grants = String::new();
     for function in REWIND_FUNCTIONS {
@@ -85,7 +88,7 @@ pub async fn bootstrap(server: &RunningPostgres, want: &Bootstrap) -> Result<(),
     Ok(())
 }
 
-async fn make_roles(client: &Client, want: &Bootstrap) -> Result<(), EngineError> {
+async fn make_roles(client: &Client, want: &BootstrapSettings) -> Result<(), EngineError> {
     for role in ["rds_superuser", "rds_replication", "rds_password"] {
         make_role(client, role, "NOLOGIN").await?;
     }
@@ -142,7 +145,10 @@ pub async fn set_master_password(
     verifier: &str,
 ) -> Result<(), EngineError> {
     check_verifier(verifier)?;
-    let client = server.admin.connect_somewhere(Commits::Synchronous).await;
+    let client = server
+        .admin
+        .connect_somewhere(CommitWaitMode::Synchronous)
+        .await;
     let client = client.map_err(sql_error("connect as the administrator"))?;
     make_master(&client, master_user, verifier).await
 }

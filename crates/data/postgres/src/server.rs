@@ -4,16 +4,16 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_engines::guard::{GuardProgram, Signal};
+use quorate_engines::supervisor::{Signal, SupervisorProgram};
 use quorate_engines::{
-    DataState, Deadline, EngineAccount, EngineError, EngineProcess, Launch, Limits, MemberPaths,
-    MountView,
+    CgroupLimits, DataState, EngineAccount, EngineError, EngineProcess, LaunchOptions,
+    LeaseDeadline, MemberPaths, MountView,
 };
 
 use crate::config::PostgresConfig;
 use crate::discover::PostgresInstall;
-use crate::modules::Modules;
-use crate::running::{Launched, RunningPostgres};
+use crate::preload_modules::PreloadModulePaths;
+use crate::running_server::{LaunchedServer, RunningPostgres};
 use crate::{locales, logical_slots};
 
 /// The settings of a [server for a rehearsal](PostgresServer::for_rehearsal). They also hold on hosts without seccomp.
@@ -25,19 +25,19 @@ const REHEARSAL: [(&str, &str); 3] = [
 
 /// The installation, account and supervisor program that all PostgreSQL members of a node share.
 #[derive(Debug, Clone)]
-pub struct PostgresHost {
+pub struct PostgresEnvironment {
     /// The engine's executables.
     pub install: PostgresInstall,
     /// The OS account that the programs run as.
     pub account: EngineAccount,
     /// The supervisor program under which the engine's executables run.
-    pub guard: GuardProgram,
+    pub guard: SupervisorProgram,
     /// The folder of the libraries that the node builds for servers to preload. The engine account must be able to reach it, but
     /// not to write it.
     pub modules: PathBuf,
 }
 
-impl PostgresHost {
+impl PostgresEnvironment {
     /// Describes the mounts with which PostgreSQL's executables run. They include the server's folder, its socket folder, Quorate's
     /// libraries, and the folders in `also`.
     pub(crate) fn view(&self, paths: &MemberPaths, also: &[&Path]) -> MountView {
@@ -50,16 +50,20 @@ impl PostgresHost {
 /// One PostgreSQL server, running or not.
 #[derive(Debug, Clone)]
 pub struct PostgresServer {
-    host: PostgresHost,
+    host: PostgresEnvironment,
     paths: MemberPaths,
-    limits: Limits,
+    limits: CgroupLimits,
     is_rehearsal: bool,
 }
 
 impl PostgresServer {
     /// Describes a server on `paths`, without I/O.
     #[must_use]
-    pub fn new(host: PostgresHost, paths: MemberPaths, limits: Limits) -> PostgresServer {
+    pub fn new(
+        host: PostgresEnvironment,
+        paths: MemberPaths,
+        limits: CgroupLimits,
+    ) -> PostgresServer {
         PostgresServer {
             host,
             paths,
@@ -96,7 +100,7 @@ impl PostgresServer {
     pub async fn start(
         &self,
         config: PostgresConfig,
-        lease: Option<Deadline>,
+        lease: Option<LeaseDeadline>,
         within: Duration,
     ) -> Result<RunningPostgres, EngineError> {
         let running = self.launch(config, lease).await?;
@@ -113,7 +117,7 @@ impl PostgresServer {
     pub async fn launch(
         &self,
         mut config: PostgresConfig,
-        lease: Option<Deadline>,
+        lease: Option<LeaseDeadline>,
     ) -> Result<RunningPostgres, EngineError> {
         let paths = &self.paths;
         let account = &self.host.account;
@@ -143,7 +147,7 @@ impl PostgresServer {
             }
         }
         // Load the modules on a standby too: it may be promoted, and libraries are only loaded at startup.
-        let modules = Modules::provide(&self.host, paths).await;
+        let modules = PreloadModulePaths::provide(&self.host, paths).await;
         config.write(
             paths,
             account,
@@ -154,7 +158,7 @@ impl PostgresServer {
         let mut command = locales::before_command_on(&self.host, &data)
             .map_err(EngineError::io("unpack the locales"))?;
         command.extend(postgres_command(&self.host.install, &data));
-        let process = EngineProcess::launch(Launch {
+        let process = EngineProcess::launch(LaunchOptions {
             guard: &self.host.guard,
             account,
             folder: paths.folder(),
@@ -167,7 +171,7 @@ impl PostgresServer {
             stop: Signal::Interrupt,
             view,
         });
-        Ok(RunningPostgres::adopt(Launched {
+        Ok(RunningPostgres::adopt(LaunchedServer {
             process: process.await?,
             paths: paths.clone(),
             account: account.clone(),

@@ -1,16 +1,16 @@
 //! Users' sessions, from `pg_stat_activity`.
 
 use async_trait::async_trait;
-use quorate_engines::{EngineError, SessionMonitor, UserSession, Wait};
+use quorate_engines::{EngineError, SessionMonitor, SessionWaitEvent, UserSession};
 use tokio_postgres::{Client, Row, Statement};
 
-use crate::admin::Commits;
+use crate::admin::CommitWaitMode;
 use crate::error::sql_error;
 use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE, RunningPostgres};
 
 const DOING: &str = "read the sessions";
 
-pub(crate) struct Monitor {
+pub(crate) struct PostgresSessionMonitor {
     client: Client,
     listing: Statement,
 }
@@ -19,11 +19,13 @@ fn of_users() -> String {
     format!("usename NOT IN ('{ADMIN_ROLE}', '{REPLICATION_ROLE}') AND backend_type <> 'walsender'")
 }
 
-impl Monitor {
-    pub(crate) async fn open(server: &RunningPostgres) -> Result<Monitor, EngineError> {
+impl PostgresSessionMonitor {
+    pub(crate) async fn open(
+        server: &RunningPostgres,
+    ) -> Result<PostgresSessionMonitor, EngineError> {
         let client = server
             .admin
-            .connect(ADMIN_DATABASE, Commits::Local)
+            .connect(ADMIN_DATABASE, CommitWaitMode::Local)
             .await
             .map_err(sql_error(DOING))?;
         // When looking for blockers, include idle sessions that hold a contended advisory lock.
@@ -36,7 +38,7 @@ of_users());
             .batch_execute("SET plan_cache_mode = force_generic_plan; SET jit = off")
             .await
             .map_err(sql_error(DOING))?;
-        Ok(Monitor {
+        Ok(PostgresSessionMonitor {
             listing: client.prepare(&sql).await.map_err(sql_error(DOING))?,
             client,
         })
@@ -52,12 +54,12 @@ fn session(row: &Row) -> UserSession {
     };
     let event = text(7);
     let wait = match event.to_ascii_lowercase().as_str() {
-        _ if text(6).starts_with("idle") => Wait::Idle,
-        "" => Wait::Cpu,
-        "ipc:syncrep" => Wait::Standby,
-        "ipc:backupwaitwalarchive" => Wait::Backup,
-        "io:walsync" | "io:walwrite" | "lwlock:walwrite" => Wait::LogSync(event),
-        _ => Wait::Other(event),
+        _ if text(6).starts_with("idle") => SessionWaitEvent::Idle,
+        "" => SessionWaitEvent::Cpu,
+        "ipc:syncrep" => SessionWaitEvent::Standby,
+        "ipc:backupwaitwalarchive" => SessionWaitEvent::Backup,
+        "io:walsync" | "io:walwrite" | "lwlock:walwrite" => SessionWaitEvent::LogSync(event),
+        _ => SessionWaitEvent::Other(event),
     };
     let id = |pid: i32| u64::from(pid.unsigned_abs());
     UserSession {
@@ -80,7 +82,7 @@ fn session(row: &Row) -> UserSession {
 }
 
 #[async_trait]
-impl SessionMonitor for Monitor {
+impl SessionMonitor for PostgresSessionMonitor {
     async fn sessions(&self, with_blockers: bool) -> Result<Vec<UserSession>, EngineError> {
         Ok(self
             .client

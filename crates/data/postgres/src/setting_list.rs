@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engines::{EngineError, SettingContext, SettingInfo, SettingType, SettingsTaken};
+use quorate_engines::{EngineError, SettingContext, SettingInfo, SettingType, SettingsApplyStatus};
 use tokio_postgres::{Client, Row};
 
 use crate::error::sql_error;
-use crate::running::RunningPostgres;
+use crate::running_server::RunningPostgres;
 
 /// Every built-in setting, by name.
 ///
@@ -53,14 +53,14 @@ impl RunningPostgres {
     ///
     /// # Errors
     /// [`EngineError::Sql`].
-    pub async fn settings_taken(&self) -> Result<SettingsTaken, EngineError> {
+    pub async fn settings_taken(&self) -> Result<SettingsApplyStatus, EngineError> {
         let pending = self.pending_settings().await?;
         let mut refused = self.refused.lock().await.clone();
         refused.retain(|name, _| !pending.iter().any(|waits| waits.eq_ignore_ascii_case(name)));
-        Ok(SettingsTaken {
+        Ok(SettingsApplyStatus {
             pending_restart: !pending.is_empty(),
             refused,
-            ..SettingsTaken::default()
+            ..SettingsApplyStatus::default()
         })
     }
 

@@ -8,14 +8,14 @@ use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
 
-use quorate_engines::{EngineError, TimelineId, durable, millis};
+use quorate_engines::{EngineError, TimelineId, durable_files, millis};
 
-use crate::conninfo::Upstream;
-use crate::probe::{ask, get, log_since_checkpoint, position};
-use crate::running::RunningPostgres;
-use crate::stream::open_session;
-use crate::timelines::{Ancestry, history_file};
-use crate::wal::Wal;
+use crate::backup_stream::open_session;
+use crate::conninfo::UpstreamSettings;
+use crate::running_server::RunningPostgres;
+use crate::status_queries::{ask, get, log_since_checkpoint, position};
+use crate::timelines::{TimelineHistory, history_file};
+use crate::wal::WalReader;
 use crate::{ADMIN_ROLE, server_state};
 
 /// The `recovery_end_command` that pauses a promotion for as long as a marker file is in the member's folder. It runs in the data
@@ -30,7 +30,10 @@ const POLL_EVERY: Duration = Duration::from_millis(5);
 ///
 /// # Errors
 /// When the primary does not answer `within`.
-pub async fn log_to_replay(primary: &Upstream, within: Duration) -> Result<u64, EngineError> {
+pub async fn log_to_replay(
+    primary: &UpstreamSettings,
+    within: Duration,
+) -> Result<u64, EngineError> {
     const DOING: &str = "ask the primary for its last checkpoint";
     let request = async {
         let session = open_session(primary, DOING, "").await?;
@@ -44,7 +47,11 @@ impl RunningPostgres {
     ///
     /// # Errors
     /// [`EngineError::Sql`]; [`EngineError::Timeout`] after `within`.
-    pub async fn catch_up(&self, primary: &Upstream, within: Duration) -> Result<(), EngineError> {
+    pub async fn catch_up(
+        &self,
+        primary: &UpstreamSettings,
+        within: Duration,
+    ) -> Result<(), EngineError> {
         const DOING: &str = "wait for the standby to catch up";
         let caught_up = async {
             let session = open_session(primary, DOING, "").await?;
@@ -83,7 +90,7 @@ impl RunningPostgres {
     /// Stops the standby's WAL streaming, and ends users' sessions, whose queries could block replay.
     ///
     /// # Errors
-    /// Those of [`RunningPostgres::reload_and_see`].
+    /// Those of [`RunningPostgres::reload_and_wait`].
     pub async fn stop_following(&self, within: Duration) -> Result<(), EngineError> {
         const DOING: &str = "stop following";
         const RECEIVER: &str = "SELECT 1 FROM pg_stat_activity WHERE backend_type = 'walreceiver'";
@@ -98,7 +105,7 @@ impl RunningPostgres {
                 &[&ADMIN_ROLE],
             )
             .await?;
-            self.reload_and_see(config, within).await?;
+            self.reload_and_wait(config, within).await?;
             while !ask(&admin, DOING, RECEIVER, &[]).await?.is_empty() {
                 tokio::time::sleep(POLL_EVERY).await;
             }
@@ -117,7 +124,7 @@ impl RunningPostgres {
         let rows = ask(&*self.admin().await?, DOING, SEGMENT, &[]).await?;
         let segment_bytes = get::<i64>(&rows[0], 0)?.unsigned_abs();
         let paused = self.paths().root().join(PAUSED);
-        durable::remove(&paused).map_err(EngineError::io(DOING))?;
+        durable_files::remove(&paused).map_err(EngineError::io(DOING))?;
         self.order_promotion()?;
         let pauses = async {
             while !paused.exists() {
@@ -148,7 +155,7 @@ impl RunningPostgres {
             for entry in fs::read_dir(self.paths().data().join("pg_wal"))? {
                 let entry = entry?;
                 if field_of(&entry.file_name(), 0) > Some(own.0) {
-                    durable::remove(&entry.path())?;
+                    durable_files::remove(&entry.path())?;
                 }
             }
             Ok(())
@@ -204,12 +211,13 @@ pub(crate) fn check_fork(folder: &Path, segment_bytes: u64) -> io::Result<()> {
         }
     }
     let history = fs::read_to_string(folder.join(history_file(TimelineId(newest))))?;
-    let parent = Ancestry::parse(&history, TimelineId(newest)).and_then(Ancestry::parent);
+    let parent =
+        TimelineHistory::parse(&history, TimelineId(newest)).and_then(TimelineHistory::parent);
     let Some((parent, fork)) = parent.filter(|(_, fork)| fork.timeline.0 + 1 == newest) else {
         return Err(io::Error::other("the server has missed a timeline"));
     };
     let end = fork.position;
-    if Wal::new(folder, parent, segment_bytes).ends_at(end, last_segment)? {
+    if WalReader::new(folder, parent, segment_bytes).ends_at(end, last_segment)? {
         return Ok(());
     }
     Err(io::Error::other(format!("the log goes on after {end}")))

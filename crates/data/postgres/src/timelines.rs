@@ -1,14 +1,14 @@
 //! Maps a WAL range to its segment files, across timelines. Pure.
 
-use quorate_engines::{TimelineId, WalPlace, WalPosition};
+use quorate_engines::{TimelineId, TimelineWalPosition, WalPosition};
 
 /// A WAL timeline and its ancestors, oldest first, each with the position where it begins.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Ancestry(Vec<(TimelineId, WalPosition)>);
+pub(crate) struct TimelineHistory(Vec<(TimelineId, WalPosition)>);
 
 /// A byte range of a WAL segment file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct SegmentPart {
+pub(crate) struct WalSegmentRange {
     pub(crate) file: String,
     pub(crate) at: u64,
     pub(crate) bytes: u64,
@@ -22,10 +22,10 @@ pub(crate) fn history_file(timeline: TimelineId) -> String {
 /// Whether a text can be all of a timeline's history file, which has no checksum.
 pub(crate) fn is_whole_history(history: &str, timeline: TimelineId) -> bool {
     let is_text = history.ends_with('\n') && !history.contains('\0');
-    let ascends = |ancestry: Ancestry| {
+    let ascends = |ancestry: TimelineHistory| {
         ancestry.0.len() > 1 && ancestry.0.is_sorted_by(|one, next| one.0 < next.0)
     };
-    timeline.0 <= 1 || (is_text && Ancestry::parse(history, timeline).is_some_and(ascends))
+    timeline.0 <= 1 || (is_text && TimelineHistory::parse(history, timeline).is_some_and(ascends))
 }
 
 /// The position at which the WAL file with this name begins; none for other files.
@@ -36,10 +36,10 @@ pub fn segment_start(name: &str, segment_bytes: u64) -> Option<WalPosition> {
     start.filter(|_| name.len() == 24).map(WalPosition)
 }
 
-impl Ancestry {
+impl TimelineHistory {
     /// Reads the history file of `newest`: a line for each timeline before it, with the position where that was left. The
     /// first timeline has none.
-    pub(crate) fn parse(history: &str, newest: TimelineId) -> Option<Ancestry> {
+    pub(crate) fn parse(history: &str, newest: TimelineId) -> Option<TimelineHistory> {
         let lines = history.lines().map(str::trim);
         let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
         let mut known = Vec::new();
@@ -51,7 +51,7 @@ impl Ancestry {
             begins = words.next()?.parse().ok()?;
         }
         known.push((newest, begins));
-        Some(Ancestry(known))
+        Some(TimelineHistory(known))
     }
 
     /// The newest timeline.
@@ -68,17 +68,17 @@ impl Ancestry {
     }
 
     /// The place of a record that ends at `position`. A follower may know a timeline that it has not reached.
-    pub(crate) fn place_of_end(&self, position: WalPosition) -> WalPlace {
+    pub(crate) fn place_of_end(&self, position: WalPosition) -> TimelineWalPosition {
         let reached = self.0.iter().rfind(|(_, begins)| *begins < position);
         let timeline = reached.map_or(TimelineId(1), |(timeline, _)| *timeline);
-        WalPlace { timeline, position }
+        TimelineWalPosition { timeline, position }
     }
 
     /// The timeline history without its newest timeline, and the position at which that one forked off its parent.
-    pub(crate) fn parent(mut self) -> Option<(Ancestry, WalPlace)> {
+    pub(crate) fn parent(mut self) -> Option<(TimelineHistory, TimelineWalPosition)> {
         let (_, position) = self.0.pop()?;
         let (timeline, _) = *self.0.last()?;
-        Some((self, WalPlace { timeline, position }))
+        Some((self, TimelineWalPosition { timeline, position }))
     }
 
     /// The timeline whose file holds a WAL segment. A segment with a timeline switch was copied into the newer timeline's file.
@@ -107,10 +107,10 @@ impl Ancestry {
     pub(crate) fn parts(
         &self,
         segment_bytes: u64,
-        after: WalPlace,
+        after: TimelineWalPosition,
         end: WalPosition,
         bytes_max: u64,
-    ) -> Option<(Vec<SegmentPart>, WalPlace)> {
+    ) -> Option<(Vec<WalSegmentRange>, TimelineWalPosition)> {
         let index = self
             .0
             .iter()
@@ -130,7 +130,7 @@ impl Ancestry {
             let segment = at / segment_bytes;
             timeline = self.of_segment(segment, segment_bytes);
             let until = end.0.min((segment + 1) * segment_bytes);
-            parts.push(SegmentPart {
+            parts.push(WalSegmentRange {
                 file: self.segment_file(segment, segment_bytes),
                 at: at % segment_bytes,
                 bytes: until - at,
@@ -139,7 +139,7 @@ impl Ancestry {
             at = until;
         }
         let position = WalPosition(at);
-        Some((parts, WalPlace { timeline, position }))
+        Some((parts, TimelineWalPosition { timeline, position }))
     }
 }
 
@@ -149,15 +149,15 @@ mod tests {
 
     const SEGMENT: u64 = 16 << 20;
 
-    fn place(timeline: u32, position: u64) -> WalPlace {
-        WalPlace {
+    fn place(timeline: u32, position: u64) -> TimelineWalPosition {
+        TimelineWalPosition {
             timeline: TimelineId(timeline),
             position: WalPosition(position),
         }
     }
 
-    fn part(file: &str, at: u64, bytes: u64) -> SegmentPart {
-        SegmentPart {
+    fn part(file: &str, at: u64, bytes: u64) -> WalSegmentRange {
+        WalSegmentRange {
             file: file.to_owned(),
             at,
             bytes,
@@ -166,7 +166,7 @@ mod tests {
 
     #[test]
     fn a_stretch_lies_in_the_parts_of_its_segments() {
-        let only = Ancestry::parse("", TimelineId(1)).unwrap();
+        let only = TimelineHistory::parse("", TimelineId(1)).unwrap();
         let end = WalPosition(3 * SEGMENT + 5);
         let (parts, at) = only
             .parts(SEGMENT, place(1, 2 * SEGMENT - 7), end, u64::MAX)
@@ -209,7 +209,7 @@ mod tests {
     fn a_promotion_goes_on_in_files_of_its_own() {
         let left = 2 * SEGMENT + 100;
         let history = format!("1\t{}\tno recovery target specified\n", WalPosition(left));
-        let now = Ancestry::parse(&history, TimelineId(2)).unwrap();
+        let now = TimelineHistory::parse(&history, TimelineId(2)).unwrap();
         let end = WalPosition(left + 50);
         let whole = part("000000020000000000000002", 0, 150);
         // The archived WAL may end at the timeline switch, after it, or before it.
@@ -231,7 +231,7 @@ mod tests {
 
     #[test]
     fn the_file_of_a_position_above_four_gibibytes_is_found() {
-        let only = Ancestry::parse("", TimelineId(1)).unwrap();
+        let only = TimelineHistory::parse("", TimelineId(1)).unwrap();
         let at = (5_u64 << 32) + 3 * SEGMENT;
         let (parts, _) = only
             .parts(SEGMENT, place(1, at), WalPosition(at + 1), 1)

@@ -8,21 +8,21 @@
 use std::collections::BTreeSet;
 
 use quorate_engines::EngineError;
-use quorate_engines::logins::{BEFORE_MEMBER, BEFORE_USER, TokenLogins};
+use quorate_engines::logins::{BEFORE_MEMBER, BEFORE_USER, TokenLoginMode};
 use tokio_postgres::Client;
 
 use crate::TOKEN_ROLE;
 use crate::error::sql_error;
-use crate::running::RunningPostgres;
+use crate::running_server::RunningPostgres;
 
 /// The lines of `pg_hba.conf`. Members of the token role log in only with a token, and only over TLS, because it is sent in clear
 /// text. `method` is how passwords are asked for.
-pub(crate) fn token_rules(logins: &TokenLogins, force_ssl: bool, method: &str) -> Vec<String> {
+pub(crate) fn token_rules(logins: &TokenLoginMode, force_ssl: bool, method: &str) -> Vec<String> {
     let refused = format!("host    all         +{TOKEN_ROLE}  all reject");
     match logins {
-        TokenLogins::Off => Vec::new(),
-        TokenLogins::Refused => vec![refused],
-        TokenLogins::Delegated {
+        TokenLoginMode::Off => Vec::new(),
+        TokenLoginMode::Refused => vec![refused],
+        TokenLoginMode::Delegated {
             login_server,
             password_users,
         } => {
@@ -65,7 +65,7 @@ fn can_be_named(user: &str) -> bool {
 /// [`EngineError::Sql`]; those of [`RunningPostgres::reload`].
 pub async fn keep_password_users(server: &RunningPostgres) -> Result<(), EngineError> {
     let mut config = server.config().await;
-    let TokenLogins::Delegated { password_users, .. } = &mut config.token_logins else {
+    let TokenLoginMode::Delegated { password_users, .. } = &mut config.token_logins else {
         return Ok(());
     };
     let found = administrators(&*server.admin().await?, password_users).await?;
@@ -103,10 +103,13 @@ mod tests {
 
     #[test]
     fn members_of_rds_iam_come_in_with_a_token_or_not_at_all() {
-        assert!(token_rules(&TokenLogins::Off, false, "md5").is_empty());
-        assert_eq!(token_rules(&TokenLogins::Refused, false, "md5"), [REFUSED]);
+        assert!(token_rules(&TokenLoginMode::Off, false, "md5").is_empty());
+        assert_eq!(
+            token_rules(&TokenLoginMode::Refused, false, "md5"),
+            [REFUSED]
+        );
         let rules = |force_ssl| {
-            let logins = TokenLogins::Delegated {
+            let logins = TokenLoginMode::Delegated {
                 login_server: LoginServerAddress {
                     port: 4_321,
                     member: String::from("db-A"),

@@ -8,21 +8,21 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_disposal::Disposal;
-use quorate_engines::guard::{GuardExit, GuardedCommand};
+use quorate_disposal::DisposalReason;
+use quorate_engines::supervisor::{SupervisedCommand, SupervisorExit};
 use quorate_engines::{
-    BackupPipe, DataState, EngineError, LogTail, MemberPaths, NO_SPACE, blocking, durable, image,
-    strays,
+    BackupPipe, DataState, EngineError, LogTail, MemberPaths, NO_SPACE, blocking, data_tarball,
+    durable_files, stray_processes,
 };
 
+use crate::backup_stream::hold_log;
 use crate::config::PostgresConfig;
-use crate::conninfo::Upstream;
+use crate::conninfo::UpstreamSettings;
 use crate::controldata::ControlData;
-use crate::fork::files_after_fork;
-use crate::modules::Modules;
+use crate::diverged_wal::files_after_fork;
 use crate::preload::preloaded;
-use crate::server::PostgresHost;
-use crate::stream::hold_log;
+use crate::preload_modules::PreloadModulePaths;
+use crate::server::PostgresEnvironment;
 use crate::{ADMIN_ROLE, locales, logical_slots};
 
 /// The locales to try for `initdb`, in order of preference. The first one is ours (`locales`); the others sort by byte. So
@@ -47,13 +47,13 @@ pub enum RewindOutcome {
 /// Runs `initdb`, `pg_basebackup` and `pg_rewind` on one server's folder.
 #[derive(Debug, Clone)]
 pub struct PostgresTools {
-    host: PostgresHost,
+    host: PostgresEnvironment,
     paths: MemberPaths,
     segment_bytes: Option<u64>,
 }
 
 struct ToolOutput {
-    exit: GuardExit,
+    exit: SupervisorExit,
     said: String,
 }
 
@@ -61,7 +61,7 @@ impl PostgresTools {
     /// Creates the runner of PostgreSQL's tools for the server folder at `paths`. `MemberPaths::prepare` must have created that
     /// folder.
     #[must_use]
-    pub fn new(host: PostgresHost, paths: MemberPaths) -> PostgresTools {
+    pub fn new(host: PostgresEnvironment, paths: MemberPaths) -> PostgresTools {
         PostgresTools {
             host,
             paths,
@@ -82,8 +82,8 @@ impl PostgresTools {
     /// [`EngineError::DataUnusable`] when a database already exists, [`EngineError::Tool`], [`EngineError::NoSpace`].
     pub async fn initdb(&self) -> Result<(), EngineError> {
         let copying = self.paths.copying();
-        self.initdb_at(&copying, || self.make_way()).await?;
-        self.take_over()
+        self.initdb_at(&copying, || self.clear_staging()).await?;
+        self.rename_staging()
     }
 
     /// Makes an empty database as [`PostgresTools::initdb`] does, straight in the data folder, which is a mount point and cannot
@@ -108,7 +108,7 @@ impl PostgresTools {
         .await
     }
 
-    /// Runs `initdb` for the first locale that the system has; `make_way` empties the target folder before each try.
+    /// Runs `initdb` for the first locale that the system has; `clear_staging` empties the target folder before each try.
     async fn initdb_at(
         &self,
         folder: &Path,
@@ -146,7 +146,7 @@ impl PostgresTools {
                 }
             };
             let ran = self.run_as("initdb", "initdb", before, args, &[]).await?;
-            if ran.exit == GuardExit::Ended(0) {
+            if ran.exit == SupervisorExit::Ended(0) {
                 return match is_ours {
                     true => locales::mark(folder, &self.host.account)
                         .map_err(EngineError::io(format!("mark {}", folder.display()))),
@@ -171,17 +171,21 @@ impl PostgresTools {
     /// # Errors
     /// [`EngineError::DataUnusable`] when there is data, [`EngineError::Tool`],
     /// [`EngineError::NoSpace`].
-    pub async fn base_backup(&self, upstream: &Upstream) -> Result<(), EngineError> {
+    pub async fn base_backup(&self, upstream: &UpstreamSettings) -> Result<(), EngineError> {
         self.copy(upstream, &[]).await?;
-        self.take_over()
+        self.rename_staging()
     }
 
-    /// As [`PostgresTools::base_backup`], into one file for `image::unpack`, which is not synced. The data never lies here unpacked:
+    /// As [`PostgresTools::base_backup`], into one file for `data_tarball::unpack`, which is not synced. The data never lies here unpacked:
     /// to write and remove gigabytes holds up the commits of a server on the same disk.
     ///
     /// # Errors
     /// As `base_backup`.
-    pub async fn packed_backup(&self, upstream: &Upstream, file: &Path) -> Result<(), EngineError> {
+    pub async fn packed_backup(
+        &self,
+        upstream: &UpstreamSettings,
+        file: &Path,
+    ) -> Result<(), EngineError> {
         self.copy(upstream, &["--format=tar", "--compress=1", "--no-sync"])
             .await?;
         let made = self.paths.copying();
@@ -190,7 +194,7 @@ impl PostgresTools {
             let data = made.join("base.tar.gz");
             let log = made.join("pg_wal.tar.gz");
             fs::rename(data, &file)?;
-            image::append(&file, &log, "pg_wal")?;
+            data_tarball::append(&file, &log, "pg_wal")?;
             fs::remove_file(log)?;
             // Removing the folder fails if a tablespace left an extra tar file. That is intended, since the backup would be
             // incomplete.
@@ -206,7 +210,7 @@ impl PostgresTools {
     /// [`EngineError::Sql`], [`EngineError::Tool`]; the latter also when the server has logged more meanwhile than a slot may keep.
     pub async fn streamed_backup(
         &self,
-        upstream: &Upstream,
+        upstream: &UpstreamSettings,
         pipe: BackupPipe,
     ) -> Result<(), EngineError> {
         const TOOL: &str = "pg_basebackup";
@@ -218,14 +222,14 @@ impl PostgresTools {
         let ran = self
             .run_as(TOOL, TOOL, before, args, &upstream.tls.folders())
             .await?;
-        if ran.exit != GuardExit::Ended(0) {
+        if ran.exit != SupervisorExit::Ended(0) {
             return Err(self.failure(TOOL, ran));
         }
         Ok(())
     }
 
-    async fn copy(&self, upstream: &Upstream, options: &[&str]) -> Result<(), EngineError> {
-        self.make_way()?;
+    async fn copy(&self, upstream: &UpstreamSettings, options: &[&str]) -> Result<(), EngineError> {
+        self.clear_staging()?;
         let mut args: Vec<OsString> = vec!["--wal-method=stream".into()];
         args.extend(COPY.iter().chain(options).map(OsString::from));
         args.push("--pgdata".into());
@@ -236,7 +240,7 @@ impl PostgresTools {
             args.push(format!("--slot={slot}").into());
         }
         let ran = self.run("pg_basebackup", args, upstream).await?;
-        if ran.exit != GuardExit::Ended(0) {
+        if ran.exit != SupervisorExit::Ended(0) {
             return Err(self.failure("pg_basebackup", ran));
         }
         Ok(())
@@ -252,9 +256,9 @@ impl PostgresTools {
     /// [`EngineError::DataUnusable`] when there is nothing to rewind, [`EngineError::NoSpace`].
     pub async fn rewind(
         &self,
-        source: &Upstream,
+        source: &UpstreamSettings,
         config: &PostgresConfig,
-        undone: &Disposal,
+        undone: &DisposalReason,
     ) -> Result<RewindOutcome, EngineError> {
         let paths = &self.paths;
         if paths.data_state() != DataState::Whole {
@@ -275,15 +279,20 @@ impl PostgresTools {
             .map_err(EngineError::io("keep the log after the fork"))?;
         paths.forget_flushed()?;
         // Configure the folder as a primary: `pg_rewind` may first run crash recovery, which refuses standby mode.
-        config.write(paths, &self.host.account, &Modules::default(), Some(false))?;
+        config.write(
+            paths,
+            &self.host.account,
+            &PreloadModulePaths::default(),
+            Some(false),
+        )?;
         self.mark_rewinding()?;
         let mut args: Vec<OsString> = vec!["--target-pgdata".into(), paths.data().into()];
         args.push("--source-server".into());
         args.push(source.conninfo().into());
         let ran = self.run("pg_rewind", args, source).await?;
         let unmark =
-            || durable::remove(&paths.rewinding()).map_err(EngineError::io("end a rewind"));
-        if ran.exit == GuardExit::Ended(0) {
+            || durable_files::remove(&paths.rewinding()).map_err(EngineError::io("end a rewind"));
+        if ran.exit == SupervisorExit::Ended(0) {
             // Remove the old primary's slots ourselves: `pg_rewind` does so only when it has something to rewind.
             logical_slots::remove_stale_slots(paths)?;
             unmark()?;
@@ -306,7 +315,7 @@ impl PostgresTools {
 
     fn mark_rewinding(&self) -> Result<(), EngineError> {
         let mark = self.paths.rewinding();
-        durable::write_atomically(&mark, b"", 0o600, &self.host.account)
+        durable_files::write_atomically(&mark, b"", 0o600, &self.host.account)
             .map_err(EngineError::io(format!("mark {}", mark.display())))
     }
 
@@ -336,7 +345,7 @@ impl PostgresTools {
         let ran = self
             .run_as("postgres", "trial", Vec::new(), args, &[])
             .await?;
-        if ran.exit == GuardExit::Ended(0) {
+        if ran.exit == SupervisorExit::Ended(0) {
             Ok(())
         } else {
             Err(self.failure("postgres", ran))
@@ -379,27 +388,27 @@ impl PostgresTools {
     }
 
     /// Clears the staging folder for a new data folder.
-    fn make_way(&self) -> Result<(), EngineError> {
+    fn clear_staging(&self) -> Result<(), EngineError> {
         if self.paths.data_state() != DataState::Missing {
             return Err(EngineError::DataUnusable {
                 data: self.paths.data(),
                 why: String::from("it already contains data, which must be removed first"),
             });
         }
-        durable::remove_tree(&self.paths.copying()).map_err(EngineError::io(format!(
+        durable_files::remove_tree(&self.paths.copying()).map_err(EngineError::io(format!(
             "remove {}",
             self.paths.copying().display()
         )))
     }
 
     /// Renames the finished staging folder to the data folder. The tools have synced what is in it.
-    fn take_over(&self) -> Result<(), EngineError> {
+    fn rename_staging(&self) -> Result<(), EngineError> {
         let from = self.paths.copying();
         let to = self.paths.data();
         let failed = || EngineError::io(format!("rename {} to {}", from.display(), to.display()));
-        durable::remove_tree(&to).map_err(failed())?;
+        durable_files::remove_tree(&to).map_err(failed())?;
         fs::rename(&from, &to).map_err(failed())?;
-        durable::sync_parent(&to).map_err(failed())
+        durable_files::sync_parent(&to).map_err(failed())
     }
 
     /// Runs a tool that connects to `upstream`. Makes this server's client certificate visible to the tool, which may work in
@@ -408,7 +417,7 @@ impl PostgresTools {
         &self,
         tool: &'static str,
         args: Vec<OsString>,
-        upstream: &Upstream,
+        upstream: &UpstreamSettings,
     ) -> Result<ToolOutput, EngineError> {
         let before = locales::before_command_on(&self.host, &self.paths.data())
             .map_err(EngineError::io("unpack the locales"))?;
@@ -426,13 +435,13 @@ impl PostgresTools {
         args: Vec<OsString>,
         also: &[&Path],
     ) -> Result<ToolOutput, EngineError> {
-        strays::wait_unlocked(self.paths.folder(), &self.paths.data()).await?;
+        stray_processes::wait_unlocked(self.paths.folder(), &self.paths.data()).await?;
         let log = self.paths.root().join("log").join(format!("{log}.log"));
         let (output, tail) = LogTail::open(&log, &self.host.account)?;
         let mut command = before;
         command.push(self.host.install.program(tool).into());
         command.extend(args);
-        let guarded = GuardedCommand {
+        let guarded = SupervisedCommand {
             guard: &self.host.guard,
             account: &self.host.account,
             command,
@@ -447,7 +456,7 @@ impl PostgresTools {
         .await
         .map_err(EngineError::io(format!("start the guard of {tool}")))?;
         match guarded.wait().await {
-            GuardExit::Locked => Err(EngineError::AlreadyServed {
+            SupervisorExit::Locked => Err(EngineError::AlreadyServed {
                 data: self.paths.data(),
             }),
             exit => Ok(ToolOutput {

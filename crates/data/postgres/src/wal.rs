@@ -11,8 +11,8 @@ use std::path::Path;
 use quorate_base::UnixMillis;
 use quorate_engines::WalPosition;
 
-use crate::seen::Seen;
-use crate::timelines::Ancestry;
+use crate::mvcc_snapshot::MvccSnapshot;
+use crate::timelines::TimelineHistory;
 
 const PAGE_BYTES: u64 = 8_192;
 const LONG_HEADER_BYTES: u64 = 40;
@@ -46,7 +46,7 @@ const YEAR_2000_MS: u64 = 946_684_800_000;
 
 /// The WAL positions at which a base backup begins.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Backup {
+pub(crate) struct BackupStartPositions {
     /// The position of the first WAL record that the base backup needs.
     pub(crate) start: WalPosition,
     /// For a base backup taken from a standby: the LSN from which its data is consistent. Zero for one taken from a primary, whose
@@ -56,7 +56,7 @@ pub(crate) struct Backup {
 
 /// The result of scanning the WAL up to a restore's target time.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Survey {
+pub(crate) struct WalScanResult {
     /// The last record to replay. None unless a transaction ends after the target time.
     ///
     /// A server that is given the target time itself replays up to just before the first later commit. By then a `DROP DATABASE`
@@ -68,7 +68,7 @@ pub(crate) struct Survey {
 
 /// The WAL position that corresponds to an MVCC snapshot.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct LastSeen {
+pub(crate) struct SnapshotWalPosition {
     /// The last commit that the snapshot sees.
     pub(crate) at: Option<WalPosition>,
     /// Whether some commit before `at` in the WAL is, or may be, invisible to the MVCC snapshot. Commits become visible only
@@ -77,23 +77,27 @@ pub(crate) struct LastSeen {
 }
 
 /// A reader of the WAL segment files in a folder.
-pub(crate) struct Wal<'a> {
+pub(crate) struct WalReader<'a> {
     folder: &'a Path,
-    ancestry: Ancestry,
+    ancestry: TimelineHistory,
     segment_bytes: u64,
     /// The WAL segment that was read last, with its number.
     segment: Option<(u64, Vec<u8>)>,
 }
 
 /// The leading bytes of one WAL record.
-struct Record {
+struct WalRecordHead {
     at: WalPosition,
     head: Vec<u8>,
 }
 
-impl<'a> Wal<'a> {
-    pub(crate) fn new(folder: &'a Path, ancestry: Ancestry, segment_bytes: u64) -> Wal<'a> {
-        Wal {
+impl<'a> WalReader<'a> {
+    pub(crate) fn new(
+        folder: &'a Path,
+        ancestry: TimelineHistory,
+        segment_bytes: u64,
+    ) -> WalReader<'a> {
+        WalReader {
             folder,
             ancestry,
             segment_bytes,
@@ -103,9 +107,13 @@ impl<'a> Wal<'a> {
 
     /// Scans the WAL from a base backup's start to the first transaction that ends after the time `to`, or else to the WAL's end.
     /// Blocks.
-    pub(crate) fn survey(&mut self, backup: Backup, to: Option<UnixMillis>) -> io::Result<Survey> {
+    pub(crate) fn survey(
+        &mut self,
+        backup: BackupStartPositions,
+        to: Option<UnixMillis>,
+    ) -> io::Result<WalScanResult> {
         let to_us = to.map(|to| to.0.saturating_sub(YEAR_2000_MS).saturating_mul(1_000));
-        let mut survey = Survey::default();
+        let mut survey = WalScanResult::default();
         let mut needed = None;
         let mut at = backup.start.0;
         while let Some(record) = self.record(&mut at)? {
@@ -136,10 +144,14 @@ impl<'a> Wal<'a> {
     }
 
     /// Scans the WAL from a base backup's start on, to find the last commit that the MVCC snapshot `seen` includes. Blocks.
-    pub(crate) fn last_seen(&mut self, backup: Backup, seen: &Seen) -> io::Result<LastSeen> {
+    pub(crate) fn last_visible_commit(
+        &mut self,
+        backup: BackupStartPositions,
+        seen: &MvccSnapshot,
+    ) -> io::Result<SnapshotWalPosition> {
         /// Commits this close in time may become visible out of WAL order. The real delay until visibility is far shorter.
         const NEAR_US: u64 = 10_000_000;
-        let mut last = LastSeen::default();
+        let mut last = SnapshotWalPosition::default();
         let mut last_us = 0;
         let mut has_unseen = false;
         // Track commits of prepared transactions by time: their transaction id lies beyond the bytes that are parsed.
@@ -223,8 +235,8 @@ impl<'a> Wal<'a> {
     }
 
     /// Reads the WAL record at `at`, and advances `at` to the next one. None where the WAL ends.
-    fn record(&mut self, at: &mut u64) -> io::Result<Option<Record>> {
-        let mut record = Record {
+    fn record(&mut self, at: &mut u64) -> io::Result<Option<WalRecordHead>> {
+        let mut record = WalRecordHead {
             at: WalPosition(0),
             head: Vec::with_capacity(HEAD_BYTES),
         };
@@ -292,7 +304,7 @@ impl<'a> Wal<'a> {
     }
 }
 
-impl Record {
+impl WalRecordHead {
     /// The WAL record's resource manager and record type.
     fn kind(&self) -> (u8, u8) {
         let info = self.head[16];

@@ -7,7 +7,7 @@ use quorate_base::Epoch;
 
 /// The wire protocol of clients and servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Protocol {
+pub enum WireProtocol {
     /// PostgreSQL's wire protocol, version 3.0.
     Postgres,
     /// The wire protocol of MySQL and MariaDB, version 4.1.
@@ -16,7 +16,7 @@ pub enum Protocol {
 
 /// The class of database servers that a proxy endpoint's clients reach: the writer or the readers. Each has its own pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Role {
+pub enum EndpointRole {
     /// The proxy endpoint leads to the primary, which accepts writes.
     Writer,
     /// A cluster's readers.
@@ -25,7 +25,7 @@ pub enum Role {
 
 /// The settings of a DB proxy that may change while clients are connected.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Config {
+pub struct ProxyConfig {
     /// Whether clients must use TLS. Connections to the database servers always do.
     pub requires_tls: bool,
     /// Whether the proxy logs which server runs each transaction.
@@ -50,7 +50,7 @@ pub struct Config {
 
 /// The servers to which a proxy sends the clients of one role: writer or reader.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Route {
+pub struct TargetServers {
     /// The failover epoch of these servers. When it changes, all server connections are closed.
     pub epoch: Epoch,
     /// The database servers that get new transactions. Without any, clients wait.

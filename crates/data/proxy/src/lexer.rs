@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use quorate_sql_lexer::{Dialect, TokenKind, Tokens};
 
-use crate::config::Protocol;
+use crate::config::WireProtocol;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Token<'a> {
@@ -20,7 +20,7 @@ pub(crate) enum Token<'a> {
 pub(crate) const END: Token<'static> = Token::Symbol(b';');
 
 /// A buffer for a lowercased word. It is longer than any keyword or function name that the proxy knows.
-pub(crate) type WordBuffer = [u8; 32];
+pub(crate) type LowercaseBuffer = [u8; 32];
 
 impl<'a> Token<'a> {
     pub(crate) fn is(self, keyword: &str) -> bool {
@@ -40,7 +40,7 @@ impl<'a> Token<'a> {
     }
 
     /// A word in lower case, for a `match`. Empty for other tokens.
-    pub(crate) fn lower(self, buffer: &mut WordBuffer) -> &[u8] {
+    pub(crate) fn lower(self, buffer: &mut LowercaseBuffer) -> &[u8] {
         let Token::Word(word) = self else { return b"" };
         let Some(lower) = buffer.get_mut(..word.len()) else {
             return b"";
@@ -55,10 +55,10 @@ impl<'a> Token<'a> {
 pub(crate) struct Lexer<'a>(Tokens<'a>);
 
 impl<'a> Lexer<'a> {
-    pub(crate) fn new(sql: &'a [u8], protocol: Protocol) -> Lexer<'a> {
+    pub(crate) fn new(sql: &'a [u8], protocol: WireProtocol) -> Lexer<'a> {
         let dialect = match protocol {
-            Protocol::Postgres => Dialect::Postgres,
-            Protocol::Mysql => Dialect::Mysql,
+            WireProtocol::Postgres => Dialect::Postgres,
+            WireProtocol::Mysql => Dialect::Mysql,
         };
         Lexer(Tokens::new(sql, dialect))
     }
@@ -97,28 +97,34 @@ impl<'a> Iterator for Lexer<'a> {
 }
 
 /// A query that only selects one function without arguments, such as `SELECT lastval() AS id`.
-pub(crate) struct LoneCall<'a> {
+pub(crate) struct SingleFunctionQuery<'a> {
     /// The text after the call, or an alias that keeps the name of its column.
     tail: Cow<'a, [u8]>,
 }
 
-impl<'a> LoneCall<'a> {
-    pub(crate) fn of(function: &str, sql: &'a [u8], protocol: Protocol) -> Option<LoneCall<'a>> {
+impl<'a> SingleFunctionQuery<'a> {
+    pub(crate) fn of(
+        function: &str,
+        sql: &'a [u8],
+        protocol: WireProtocol,
+    ) -> Option<SingleFunctionQuery<'a>> {
         let mut lexer = Lexer::new(sql, protocol);
         let name = lexer.eat("select").then(|| lexer.token())?;
         if !(name.is(function) && lexer.eat_symbol(b'(') && lexer.eat_symbol(b')')) {
             return None;
         }
         let tail = match (lexer.peek(), protocol) {
-            (END, Protocol::Postgres) => [b" AS ", name.name()?].concat().into(),
-            (END, Protocol::Mysql) => [b" AS `", name.name()?, b"()`"].concat().into(),
+            (END, WireProtocol::Postgres) => [b" AS ", name.name()?].concat().into(),
+            (END, WireProtocol::Mysql) => [b" AS `", name.name()?, b"()`"].concat().into(),
             _ => lexer.0.rest().into(),
         };
         lexer.eat("as");
         if lexer.peek() != END {
             lexer.next();
         }
-        lexer.all(|token| token == END).then_some(LoneCall { tail })
+        lexer
+            .all(|token| token == END)
+            .then_some(SingleFunctionQuery { tail })
     }
 
     /// The query with an expression in place of the call.
@@ -136,25 +142,25 @@ mod tests {
         for (sql, protocol, replaced) in [
             (
                 "SELECT LASTVAL();",
-                Protocol::Postgres,
+                WireProtocol::Postgres,
                 Some("SELECT 7  AS LASTVAL"),
             ),
             (
                 "select lastval() as id",
-                Protocol::Postgres,
+                WireProtocol::Postgres,
                 Some("SELECT 7  as id"),
             ),
             (
                 "select LastVal()",
-                Protocol::Mysql,
+                WireProtocol::Mysql,
                 Some("SELECT 7  AS `LastVal()`"),
             ),
-            ("select lastval() + 1", Protocol::Postgres, None),
-            ("select lastval(); commit", Protocol::Postgres, None),
-            ("select lastval() from t", Protocol::Postgres, None),
+            ("select lastval() + 1", WireProtocol::Postgres, None),
+            ("select lastval(); commit", WireProtocol::Postgres, None),
+            ("select lastval() from t", WireProtocol::Postgres, None),
         ] {
-            let call = LoneCall::of("lastval", sql.as_bytes(), protocol);
-            let found = call.map(|call| crate::fields::text(&call.replaced("7")));
+            let call = SingleFunctionQuery::of("lastval", sql.as_bytes(), protocol);
+            let found = call.map(|call| crate::field_cursor::text(&call.replaced("7")));
             assert_eq!(found.as_deref(), replaced, "{sql}");
         }
     }

@@ -1,28 +1,28 @@
 //! A connection pooler for PostgreSQL, MySQL and MariaDB (`docs/design/proxy.md`).
 //!
-//! Must not know the catalog, or which server should lead: it follows the [`Route`] that it is given.
+//! Must not know the catalog, or which server should lead: it follows the [`TargetServers`] that it is given.
 //!
 //! Invariants
 //! - A client's statement is sent to one server, once.
 //! - A connection is reset before its next client.
 //! - A client is admitted only on a server's answer to a question that was asked after the client came.
 
-mod admission;
+mod buffered_connection;
+mod client_registry;
 mod config;
-mod failure;
-mod fields;
-mod host;
+mod field_cursor;
+mod host_services;
 mod lexer;
 mod mysql;
-mod peer;
 mod pool;
 mod postgres;
 mod proxy;
-mod registry;
-mod shared;
+mod proxy_state;
+mod server_login;
+mod session_error;
 
-pub use config::{Config, Protocol, Role, Route};
-pub use failure::Failure;
-pub use host::{Account, Host, PasswordMethod};
-pub use pool::Usage;
+pub use config::{EndpointRole, ProxyConfig, TargetServers, WireProtocol};
+pub use host_services::{HostServices, PasswordMethod, UserCredentials};
+pub use pool::PoolStats;
 pub use proxy::Proxy;
+pub use session_error::SessionError;

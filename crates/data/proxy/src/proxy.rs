@@ -6,21 +6,21 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tokio::net::TcpStream;
 
-use crate::config::{Config, Protocol, Role, Route};
-use crate::failure::{Failure, Result};
-use crate::host::Host;
-use crate::peer::Peer;
-use crate::pool::Usage;
-use crate::shared::{Server, Shared};
+use crate::buffered_connection::BufferedConnection;
+use crate::config::{EndpointRole, ProxyConfig, TargetServers, WireProtocol};
+use crate::host_services::HostServices;
+use crate::pool::PoolStats;
+use crate::proxy_state::{ProxyState, ServerConnection};
+use crate::session_error::{Result, SessionError};
 
 /// One DB proxy in one process. Its sessions hand connections to each other, so they are quickest on one thread.
 #[async_trait]
 pub trait Proxy: Send + Sync {
     /// Sets the proxy's settings, and the servers for its writer and reader endpoints. Call it before the first client.
-    fn configure(&self, config: Config, routes: [Route; 2]);
+    fn configure(&self, config: ProxyConfig, routes: [TargetServers; 2]);
 
     /// Runs a client's session to its end.
-    async fn serve(&self, role: Role, stream: TcpStream);
+    async fn serve(&self, role: EndpointRole, stream: TcpStream);
 
     /// Closes old connections, and wakes paused servers for waiting clients. Call it every second.
     fn maintain(&self);
@@ -38,30 +38,34 @@ pub trait Proxy: Send + Sync {
     fn clients(&self) -> usize;
 
     /// The statistics of the writer's connection pool and of the readers'.
-    fn usage(&self) -> [Usage; 2];
+    fn usage(&self) -> [PoolStats; 2];
 }
 
-impl Protocol {
+impl WireProtocol {
     /// A new proxy for this protocol.
-    pub fn proxy(self, host: Arc<dyn Host>) -> Arc<dyn Proxy> {
+    pub fn proxy(self, host: Arc<dyn HostServices>) -> Arc<dyn Proxy> {
         match self {
-            Protocol::Postgres => Arc::new(Shared::<crate::postgres::Connection>::new(host)),
-            Protocol::Mysql => Arc::new(Shared::<crate::mysql::Connection>::new(host)),
+            WireProtocol::Postgres => {
+                Arc::new(ProxyState::<crate::postgres::PostgresConnection>::new(host))
+            }
+            WireProtocol::Mysql => Arc::new(ProxyState::<crate::mysql::MysqlConnection>::new(host)),
         }
     }
 
     /// The error for a new connection that exceeds its endpoint's limit.
     pub fn too_many_clients(self) -> Vec<u8> {
         match self {
-            Protocol::Postgres => crate::postgres::refusal(&Failure::TooManyClients).into(),
-            Protocol::Mysql => crate::mysql::refusal(&Failure::TooManyClients).into(),
+            WireProtocol::Postgres => {
+                crate::postgres::refusal(&SessionError::TooManyClients).into()
+            }
+            WireProtocol::Mysql => crate::mysql::refusal(&SessionError::TooManyClients).into(),
         }
     }
 }
 
 #[async_trait]
-impl<S: Server> Proxy for Shared<S> {
-    fn configure(&self, config: Config, routes: [Route; 2]) {
+impl<S: ServerConnection> Proxy for ProxyState<S> {
+    fn configure(&self, config: ProxyConfig, routes: [TargetServers; 2]) {
         let (share, gateways) = (config.connections_share, config.gateways);
         self.set_config(config);
         for (pool, route) in self.pools.iter().zip(routes) {
@@ -69,15 +73,15 @@ impl<S: Server> Proxy for Shared<S> {
         }
     }
 
-    async fn serve(&self, role: Role, stream: TcpStream) {
+    async fn serve(&self, role: EndpointRole, stream: TcpStream) {
         let registration = self.clients.register(role);
-        let mut peer = Peer::new(stream);
+        let mut peer = BufferedConnection::new(stream);
         let Err(failure) = S::serve(self, &registration.client, &mut peer).await else {
             return;
         };
         drop(registration);
         match failure {
-            Failure::Io(_) | Failure::Protocol(_) => {
+            SessionError::Io(_) | SessionError::Protocol(_) => {
                 tracing::debug!(%failure, "a client's connection ended")
             }
             _ => tracing::info!(
@@ -92,7 +96,7 @@ impl<S: Server> Proxy for Shared<S> {
     }
 
     fn maintain(&self) {
-        for role in [Role::Writer, Role::Reader] {
+        for role in [EndpointRole::Writer, EndpointRole::Reader] {
             let pool = self.pool(role);
             pool.expire(&self.config());
             if pool.has_waiters() && pool.route.borrow().targets.is_empty() {
@@ -121,7 +125,7 @@ impl<S: Server> Proxy for Shared<S> {
         self.clients.len()
     }
 
-    fn usage(&self) -> [Usage; 2] {
+    fn usage(&self) -> [PoolStats; 2] {
         self.pools.each_ref().map(|pool| pool.usage())
     }
 }

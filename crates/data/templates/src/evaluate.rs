@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value, json};
 
 use crate::error::{Result, bail};
-use crate::functions;
+use crate::intrinsic_functions;
 use crate::parameters::typed;
 use crate::parse::WEIGHT_MAX;
 use crate::transforms::has_untranslated;
@@ -18,11 +18,11 @@ pub const SKIPPED: &str = "skipped-";
 const UNKNOWN: &str = "Fn::Unknown";
 
 /// A CloudFormation resource's attribute values, by name.
-pub type Attributes = BTreeMap<String, Value>;
+pub type ResourceAttributes = BTreeMap<String, Value>;
 
 /// The inputs of a template's expressions other than resources: parameters, and other stacks' exports.
 #[derive(Debug, Clone, Default)]
-pub struct Environment {
+pub struct ExpressionInputs {
     /// Parameters, and the pseudo parameters that vary, such as `AWS::Region`.
     pub parameters: BTreeMap<String, String>,
     /// The exports of other stacks.
@@ -31,7 +31,7 @@ pub struct Environment {
     pub serving_region: Option<String>,
 }
 
-impl Environment {
+impl ExpressionInputs {
     /// Puts the serving region into the zones, ARNs and replicas that name `AWS::Region`. Names that only contain it stay.
     pub(crate) fn relocate(&self, properties: &mut Value) {
         let Some((serving, claimed)) = self
@@ -65,10 +65,10 @@ pub(crate) fn is_unknown(value: &Value) -> bool {
     }
 }
 
-pub(crate) struct Evaluator<'a> {
+pub(crate) struct ExpressionEvaluator<'a> {
     document: &'a Value,
-    environment: &'a Environment,
-    resources: &'a BTreeMap<String, Attributes>,
+    environment: &'a ExpressionInputs,
+    resources: &'a BTreeMap<String, ResourceAttributes>,
     pub(crate) conditions: BTreeMap<String, bool>,
     /// The resources and attributes that the evaluated expressions have referred to.
     pub(crate) references: BTreeSet<(String, String)>,
@@ -77,13 +77,13 @@ pub(crate) struct Evaluator<'a> {
     spent: usize,
 }
 
-impl<'a> Evaluator<'a> {
+impl<'a> ExpressionEvaluator<'a> {
     pub(crate) fn new(
         document: &'a Value,
-        environment: &'a Environment,
-        resources: &'a BTreeMap<String, Attributes>,
+        environment: &'a ExpressionInputs,
+        resources: &'a BTreeMap<String, ResourceAttributes>,
     ) -> Self {
-        Evaluator {
+        ExpressionEvaluator {
             document,
             environment,
             resources,
@@ -188,7 +188,7 @@ impl<'a> Evaluator<'a> {
                 }
                 if let Some(result) = self
                     .look_up(name, &argument)?
-                    .or_else(|| functions::apply(name, &argument))
+                    .or_else(|| intrinsic_functions::apply(name, &argument))
                 {
                     return Ok(result);
                 }

@@ -2,10 +2,10 @@
 //!
 //! Pure. Must not know HTTP, the catalog or a clock.
 
-mod changes;
+mod change_set;
 mod error;
 mod evaluate;
-mod functions;
+mod intrinsic_functions;
 mod parameters;
 mod parse;
 mod schedule;
@@ -17,11 +17,13 @@ pub mod transforms;
 pub mod types;
 pub mod value;
 
-pub use changes::{Action, Change, Deployed, Replacement, changes};
+pub use change_set::{
+    ChangeAction, DeployedResource, ResourceChange, ResourceReplacement, changes,
+};
 pub use error::{Result, TemplateError};
-pub use evaluate::{Attributes, Environment, REF, SKIPPED};
+pub use evaluate::{ExpressionInputs, REF, ResourceAttributes, SKIPPED};
 pub use parameters::{bind_parameters, is_hidden};
 pub use parse::{TEMPLATE_BYTES_MAX, parse};
-pub use schedule::Schedule;
+pub use schedule::DeploymentSchedule;
 pub use stack_policy::{StackPolicy, UpdateAction};
-pub use template::{Declared, Output, RemovalPolicy, Template};
+pub use template::{DeclaredResource, RemovalPolicy, StackOutput, Template};

@@ -43,7 +43,7 @@ pub(crate) fn check_bounds(value: &Value) -> Result<()> {
 }
 
 fn yaml(body: &str) -> Result<Value> {
-    let mut reader = Reader {
+    let mut reader = YamlReader {
         parser: Parser::new_from_str(body),
         anchors: BTreeMap::new(),
         copied: 0,
@@ -54,7 +54,7 @@ fn yaml(body: &str) -> Result<Value> {
         .map_err(|error| error.at(format_args!("YAML not well-formed at line {}", reader.line)))
 }
 
-struct Reader<'a> {
+struct YamlReader<'a> {
     parser: Parser<'a, StrInput<'a>>,
     anchors: BTreeMap<usize, Value>,
     /// The estimated memory of all YAML anchors and aliases copied so far.
@@ -62,7 +62,7 @@ struct Reader<'a> {
     line: usize,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> YamlReader<'a> {
     /// The YAML parser's next event that concerns a value.
     fn event(&mut self) -> Result<Option<Event<'a>>> {
         for next in &mut self.parser {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::template::Declared;
+use crate::template::DeclaredResource;
 use crate::types::ResourceType;
 use crate::value::{fields, items, text};
 
@@ -13,17 +13,17 @@ const RUNNING_MAX: usize = 32;
 
 /// The resources of a deployment that wait, run or have failed.
 #[derive(Debug)]
-pub struct Schedule<'t> {
-    waiting: Vec<(usize, &'t Declared)>,
-    running: Vec<&'t Declared>,
+pub struct DeploymentSchedule<'t> {
+    waiting: Vec<(usize, &'t DeclaredResource)>,
+    running: Vec<&'t DeclaredResource>,
     unfinished: BTreeSet<&'t String>,
 }
 
-impl<'t> Schedule<'t> {
+impl<'t> DeploymentSchedule<'t> {
     /// The schedule of resources that are in the order of their dependencies.
     #[must_use]
-    pub fn new(resources: &'t [Declared]) -> Schedule<'t> {
-        Schedule {
+    pub fn new(resources: &'t [DeclaredResource]) -> DeploymentSchedule<'t> {
+        DeploymentSchedule {
             waiting: resources.iter().enumerate().collect(),
             running: Vec::new(),
             unfinished: resources.iter().map(|it| &it.id).collect(),
@@ -31,10 +31,10 @@ impl<'t> Schedule<'t> {
     }
 
     /// The first resource that may begin now, with its position.
-    pub fn start(&mut self) -> Option<(usize, &'t Declared)> {
-        let is_ready = |(_, declared): &(usize, &Declared)| {
+    pub fn start(&mut self) -> Option<(usize, &'t DeclaredResource)> {
+        let is_ready = |(_, declared): &(usize, &DeclaredResource)| {
             let shares_lane =
-                |other: &&Declared| other.lane.is_some() && other.lane == declared.lane;
+                |other: &&DeclaredResource| other.lane.is_some() && other.lane == declared.lane;
             !declared
                 .depends_on
                 .iter()
@@ -50,7 +50,7 @@ impl<'t> Schedule<'t> {
     }
 
     /// Ends a resource's turn. Those that depend on it begin only if it has succeeded.
-    pub fn end(&mut self, declared: &Declared, has_succeeded: bool) {
+    pub fn end(&mut self, declared: &DeclaredResource, has_succeeded: bool) {
         self.running.retain(|other| other.id != declared.id);
         if has_succeeded {
             self.unfinished.remove(&declared.id);
@@ -78,7 +78,7 @@ pub(crate) fn lane(kind: &str, resource: &Value) -> Option<String> {
 
 /// Makes each resource depend on the earlier ones whose own name it mentions, as when both get that name from a parameter.
 pub(crate) fn add_dependencies_by_name(
-    ordered: &mut [Declared],
+    ordered: &mut [DeclaredResource],
     properties: &BTreeMap<String, Value>,
 ) {
     let mut owners: BTreeMap<String, String> = BTreeMap::new();
@@ -107,7 +107,7 @@ pub(crate) fn add_dependencies_by_name(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Environment, Template, parse};
+    use crate::{ExpressionInputs, Template, parse};
 
     #[test]
     fn slow_resources_run_side_by_side_unless_one_names_another_or_shares_its_cluster() {
@@ -119,8 +119,8 @@ mod tests {
             E: {Type: Other}
             F: {Type: Other}";
         let document = parse(text).unwrap();
-        let template = Template::new(&document, Environment::default()).unwrap();
-        let mut schedule = Schedule::new(&template.resources);
+        let template = Template::new(&document, ExpressionInputs::default()).unwrap();
+        let mut schedule = DeploymentSchedule::new(&template.resources);
         for expected in ["ADE", "BF", "C", ""] {
             let wave = Vec::from_iter(std::iter::from_fn(|| schedule.start()).map(|it| it.1));
             assert_eq!(

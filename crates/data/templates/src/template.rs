@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::error::{Result, TemplateError, bail};
-use crate::evaluate::{Attributes, Environment, Evaluator, REF, is_unknown};
+use crate::evaluate::{ExpressionEvaluator, ExpressionInputs, REF, ResourceAttributes, is_unknown};
 use crate::parse::check_bounds;
 use crate::schedule::{add_dependencies_by_name, lane};
 use crate::types::ResourceType;
@@ -56,7 +56,7 @@ pub enum RemovalPolicy {
 
 /// One resource of a template.
 #[derive(Debug, Clone)]
-pub struct Declared {
+pub struct DeclaredResource {
     /// The resource's logical id in the template.
     pub id: String,
     /// The CloudFormation resource type's name.
@@ -77,7 +77,7 @@ pub struct Declared {
 /// One output of a stack.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "these are AWS's names")]
-pub struct Output {
+pub struct StackOutput {
     pub key: String,
     pub value: String,
     pub description: Option<String>,
@@ -88,10 +88,10 @@ pub struct Output {
 #[derive(Debug)]
 pub struct Template<'a> {
     document: &'a Value,
-    environment: Environment,
+    environment: ExpressionInputs,
     conditions: BTreeMap<String, bool>,
     /// The resources, each after those that it depends on.
-    pub resources: Vec<Declared>,
+    pub resources: Vec<DeclaredResource>,
     /// The names of the other stacks' exports that the template imports.
     pub imports: BTreeSet<String>,
 }
@@ -133,10 +133,10 @@ impl<'a> Template<'a> {
     }
 
     /// Validates a template, as far as that is possible before any of its resources exists.
-    pub fn new(document: &'a Value, environment: Environment) -> Result<Self> {
+    pub fn new(document: &'a Value, environment: ExpressionInputs) -> Result<Self> {
         Template::check_form(document)?;
         let nothing = BTreeMap::new();
-        let mut evaluator = Evaluator::new(document, &environment, &nothing);
+        let mut evaluator = ExpressionEvaluator::new(document, &environment, &nothing);
         evaluator.settle_conditions()?;
         for (name, rule) in fields(&evaluator.evaluate(&document["Rules"])?)
             .filter(|(_, rule)| rule["RuleCondition"] != false)
@@ -188,14 +188,21 @@ impl<'a> Template<'a> {
         })
     }
 
-    fn evaluator<'e>(&'e self, resources: &'e BTreeMap<String, Attributes>) -> Evaluator<'e> {
-        let mut evaluator = Evaluator::new(self.document, &self.environment, resources);
+    fn evaluator<'e>(
+        &'e self,
+        resources: &'e BTreeMap<String, ResourceAttributes>,
+    ) -> ExpressionEvaluator<'e> {
+        let mut evaluator = ExpressionEvaluator::new(self.document, &self.environment, resources);
         evaluator.conditions.clone_from(&self.conditions);
         evaluator
     }
 
     /// Evaluates a resource's properties before deployment. Values that depend on resources not yet created are unknown.
-    pub fn preview(&self, id: &str, resources: &BTreeMap<String, Attributes>) -> Result<Value> {
+    pub fn preview(
+        &self,
+        id: &str,
+        resources: &BTreeMap<String, ResourceAttributes>,
+    ) -> Result<Value> {
         let mut all = properties(
             &mut self.evaluator(resources),
             &self.document["Resources"][id],
@@ -205,7 +212,11 @@ impl<'a> Template<'a> {
     }
 
     /// A resource's properties, once its dependencies exist.
-    pub fn properties(&self, id: &str, resources: &BTreeMap<String, Attributes>) -> Result<Value> {
+    pub fn properties(
+        &self,
+        id: &str,
+        resources: &BTreeMap<String, ResourceAttributes>,
+    ) -> Result<Value> {
         let properties = self.preview(id, resources)?;
         if let Some((name, _)) = fields(&properties).find(|(_, value)| is_unknown(value)) {
             bail!("{name} reads an attribute that has no value.");
@@ -214,14 +225,17 @@ impl<'a> Template<'a> {
     }
 
     /// The outputs, once all resources exist.
-    pub fn outputs(&self, resources: &BTreeMap<String, Attributes>) -> Result<Vec<Output>> {
+    pub fn outputs(
+        &self,
+        resources: &BTreeMap<String, ResourceAttributes>,
+    ) -> Result<Vec<StackOutput>> {
         let all = outputs(&mut self.evaluator(resources), self.document)?
             .into_iter()
             .map(|(key, output)| {
                 if is_unknown(&output) {
                     bail!("Outputs/{key}: It reads an attribute that has no value.");
                 }
-                Ok(Output {
+                Ok(StackOutput {
                     key,
                     value: text(&output["Value"]),
                     description: output.get("Description").map(text),
@@ -232,11 +246,11 @@ impl<'a> Template<'a> {
     }
 }
 
-fn is_wanted(evaluator: &Evaluator<'_>, part: &Value) -> Result<bool> {
+fn is_wanted(evaluator: &ExpressionEvaluator<'_>, part: &Value) -> Result<bool> {
     Ok(part["Condition"].is_null() || evaluator.condition(&part["Condition"])? == true)
 }
 
-fn properties(evaluator: &mut Evaluator<'_>, resource: &Value) -> Result<Value> {
+fn properties(evaluator: &mut ExpressionEvaluator<'_>, resource: &Value) -> Result<Value> {
     match evaluator.evaluate(&resource["Properties"])? {
         Value::Null => Ok(json!({})),
         properties @ Value::Object(_) => check_bounds(&properties).map(|()| properties),
@@ -244,7 +258,10 @@ fn properties(evaluator: &mut Evaluator<'_>, resource: &Value) -> Result<Value> 
     }
 }
 
-fn outputs(evaluator: &mut Evaluator<'_>, document: &Value) -> Result<Vec<(String, Value)>> {
+fn outputs(
+    evaluator: &mut ExpressionEvaluator<'_>,
+    document: &Value,
+) -> Result<Vec<(String, Value)>> {
     let mut all = Vec::new();
     for (key, output) in fields(&document["Outputs"]) {
         let place = |error: TemplateError| error.at(format_args!("Outputs/{key}"));
@@ -257,11 +274,11 @@ fn outputs(evaluator: &mut Evaluator<'_>, document: &Value) -> Result<Vec<(Strin
 
 /// A resource with a preview of its properties; none if its condition is false.
 fn declare(
-    evaluator: &mut Evaluator<'_>,
+    evaluator: &mut ExpressionEvaluator<'_>,
     document: &Value,
     id: &str,
     resource: &Value,
-) -> Result<Option<(Declared, Value)>> {
+) -> Result<Option<(DeclaredResource, Value)>> {
     if id.starts_with("Fn::") {
         bail!("It needs a Transform.");
     }
@@ -298,7 +315,7 @@ fn declare(
     if !kind.starts_with("AWS::Serverless::") {
         depends_on.extend(evaluator.references.iter().map(|(id, _)| id.clone()));
     }
-    let declared = Declared {
+    let declared = DeclaredResource {
         id: id.to_owned(),
         lane: lane(&kind, resource),
         kind,
@@ -310,7 +327,7 @@ fn declare(
     Ok(Some((declared, properties)))
 }
 
-fn in_order(mut left: BTreeMap<String, Declared>) -> Result<Vec<Declared>> {
+fn in_order(mut left: BTreeMap<String, DeclaredResource>) -> Result<Vec<DeclaredResource>> {
     let mut ordered = Vec::new();
     while !left.is_empty() {
         let ready = Vec::from_iter(

@@ -6,7 +6,7 @@ use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::types::{Identity, ResourceType};
+use crate::types::{ResourceIdentity, ResourceType};
 use crate::*;
 
 const HEAD: &str = "
@@ -26,9 +26,9 @@ Resources:
 
 fn value_of(expression: &str) -> Result<Value> {
     let document = parse(&format!("{HEAD}{expression}"))?;
-    let environment = Environment {
+    let environment = ExpressionInputs {
         parameters: bind_parameters(&document, BTreeMap::new())?,
-        ..Environment::default()
+        ..ExpressionInputs::default()
     };
     let document = transforms::unroll_loops(&document, &environment)?;
     Ok(Template::new(&document, environment)?.properties("R", &BTreeMap::new())?["V"].take())
@@ -127,7 +127,8 @@ fn walk(
 ) -> Result<(Vec<String>, Value)> {
     let mut requests = Vec::new();
     for _ in 0..200 {
-        let Some(step) = own.next_step(&Identity::default(), &applied, wanted, is_final)? else {
+        let Some(step) = own.next_step(&ResourceIdentity::default(), &applied, wanted, is_final)?
+        else {
             return Ok((requests, applied));
         };
         requests.extend(step.request.map(|request| {
@@ -201,7 +202,7 @@ fn the_steps_of_every_type_end_whatever_its_properties() {
             }) else {
                 continue;
             };
-            let created = own.creation(&Identity::default(), &old).applied;
+            let created = own.creation(&ResourceIdentity::default(), &old).applied;
             updates += usize::from(
                 walk(own, created, &old, true)
                     .and_then(|(_, applied)| walk(own, applied, &new, true))

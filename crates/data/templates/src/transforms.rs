@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::error::{Result, bail};
-use crate::evaluate::{Environment, Evaluator};
+use crate::evaluate::{ExpressionEvaluator, ExpressionInputs};
 use crate::parse::WEIGHT_MAX;
 use crate::value::{children_mut, fields, items, merge, set, take, text, weight};
 
@@ -50,24 +50,28 @@ pub fn translate_simple_tables(document: &mut Value) {
 /// Evaluates an expression that reads no resource, such as the location of an included file.
 pub fn evaluate_early(
     document: &Value,
-    environment: &Environment,
+    environment: &ExpressionInputs,
     expression: &Value,
 ) -> Result<Value> {
-    Evaluator::new(document, environment, &BTreeMap::new()).evaluate(expression)
+    ExpressionEvaluator::new(document, environment, &BTreeMap::new()).evaluate(expression)
 }
 
 /// Unrolls each `Fn::ForEach`.
-pub fn unroll_loops(document: &Value, environment: &Environment) -> Result<Value> {
+pub fn unroll_loops(document: &Value, environment: &ExpressionInputs) -> Result<Value> {
     let mut unrolled = document.clone();
     unroll(
         &mut unrolled,
-        &mut Evaluator::new(document, environment, &BTreeMap::new()),
+        &mut ExpressionEvaluator::new(document, environment, &BTreeMap::new()),
         &mut 0,
     )?;
     Ok(unrolled)
 }
 
-fn unroll(value: &mut Value, evaluator: &mut Evaluator<'_>, spent: &mut usize) -> Result<()> {
+fn unroll(
+    value: &mut Value,
+    evaluator: &mut ExpressionEvaluator<'_>,
+    spent: &mut usize,
+) -> Result<()> {
     let loops = Vec::from_iter(
         fields(value)
             .map(|(name, _)| name.clone())

@@ -12,8 +12,8 @@ use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::Path;
 use std::time::Instant;
 
-use engine::{Engine, USER, init, is_installed, run};
-use mounting::{Place, can_mount};
+use engine::{TestPostgres, USER, init, is_installed, run};
+use mounting::{TestMount, can_mount};
 use quorate_volume_fs::testing::MemoryPages;
 
 const SETTINGS: [&str; 4] = [
@@ -28,7 +28,7 @@ fn measure(name: &str, data: &Path, logs: &Path) {
     chown(data, Some(USER), Some(USER)).unwrap();
     fs::set_permissions(data, fs::Permissions::from_mode(0o700)).unwrap();
     init(data);
-    let engine = Engine::start(data, logs, &SETTINGS);
+    let engine = TestPostgres::start(data, logs, &SETTINGS);
     let start = Instant::now();
     run(engine
         .client("pgbench")
@@ -58,7 +58,7 @@ fn main() {
         .tempdir_in("/dev/shm")
         .unwrap();
     fs::set_permissions(tmpfs.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    let place = Place::new(MemoryPages::forgetful(8192, 1 << 20));
+    let place = TestMount::new(MemoryPages::without_history(8192, 1 << 20));
     fs::set_permissions(place.folder(), fs::Permissions::from_mode(0o755)).unwrap();
     measure("memory", &tmpfs.path().join("data"), tmpfs.path());
     measure("mount", &place.path().join("data"), place.folder());

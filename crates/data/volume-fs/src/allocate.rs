@@ -15,12 +15,12 @@ const TRIES_MAX: usize = 64;
 
 /// A contiguous range of pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Run {
+pub(crate) struct PageRun {
     pub(crate) start: u64,
     pub(crate) len: u64,
 }
 
-impl Run {
+impl PageRun {
     pub(crate) fn end(self) -> u64 {
         self.start + self.len
     }
@@ -28,21 +28,21 @@ impl Run {
 
 /// The free pages of a volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Allocator {
+pub(crate) struct PageAllocator {
     free: BTreeMap<u64, u64>,
     free_pages: u64,
     end: u64,
     max: u64,
 }
 
-impl Allocator {
+impl PageAllocator {
     /// Creates an allocator in which all pages below `max` are free, except those in `used`.
     ///
     /// # Errors
     /// When a page is used twice or lies beyond `max`.
-    pub(crate) fn new(mut used: Vec<Run>, max: u64) -> Result<Allocator, FsError> {
+    pub(crate) fn new(mut used: Vec<PageRun>, max: u64) -> Result<PageAllocator, FsError> {
         used.sort_unstable();
-        let mut space = Allocator {
+        let mut space = PageAllocator {
             free: BTreeMap::new(),
             free_pages: 0,
             end: 0,
@@ -75,16 +75,16 @@ impl Allocator {
     }
 
     /// The free pages below the highest one in use.
-    pub(crate) fn free_runs(&self) -> impl Iterator<Item = Run> {
+    pub(crate) fn free_runs(&self) -> impl Iterator<Item = PageRun> {
         let runs = self.free.iter();
-        runs.map(|(start, len)| Run {
+        runs.map(|(start, len)| PageRun {
             start: *start,
             len: *len,
         })
     }
 
     /// Allocates up to `want` contiguous pages at exactly `start`, as many as are free there.
-    pub(crate) fn take_at(&mut self, start: u64, want: u64) -> Option<Run> {
+    pub(crate) fn take_at(&mut self, start: u64, want: u64) -> Option<PageRun> {
         if start >= self.end {
             if start > self.end || want == 0 {
                 return None;
@@ -98,7 +98,7 @@ impl Allocator {
 
     /// Allocates up to `want` contiguous pages. Prefers the lowest free run that is long enough, then the volume's end, then the
     /// lowest run of any length.
-    pub(crate) fn take(&mut self, want: u64) -> Option<Run> {
+    pub(crate) fn take(&mut self, want: u64) -> Option<PageRun> {
         let mut runs = self.free.iter().take(TRIES_MAX);
         if let Some((&start, _)) = runs.find(|(_, len)| **len >= want) {
             return Some(self.cut(start, start, want));
@@ -112,9 +112,9 @@ impl Allocator {
         }
     }
 
-    fn take_end(&mut self, want: u64) -> Option<Run> {
+    fn take_end(&mut self, want: u64) -> Option<PageRun> {
         let len = want.min(self.max - self.end);
-        let run = Run {
+        let run = PageRun {
             start: self.end,
             len,
         };
@@ -122,7 +122,7 @@ impl Allocator {
         (len > 0).then_some(run)
     }
 
-    fn cut(&mut self, at: u64, start: u64, len: u64) -> Run {
+    fn cut(&mut self, at: u64, start: u64, len: u64) -> PageRun {
         let whole = self.free.remove(&at).expect("the run was found");
         if start > at {
             self.free.insert(at, start - at);
@@ -132,11 +132,11 @@ impl Allocator {
             self.free.insert(start + len, rest);
         }
         self.free_pages -= len;
-        Run { start, len }
+        PageRun { start, len }
     }
 
     /// Frees a range of pages.
-    pub(crate) fn give(&mut self, run: Run) {
+    pub(crate) fn free_run(&mut self, run: PageRun) {
         let mut start = run.start;
         let mut len = run.len;
         if let Some((&before, &pages)) = self.free.range(..start).next_back() {
@@ -165,13 +165,13 @@ impl Allocator {
 mod tests {
     use super::*;
 
-    fn run(start: u64, len: u64) -> Run {
-        Run { start, len }
+    fn run(start: u64, len: u64) -> PageRun {
+        PageRun { start, len }
     }
 
     #[test]
     fn low_pages_are_taken_first_and_runs_stay_whole() {
-        let mut space = Allocator::new(vec![run(0, 2), run(5, 5), run(20, 1)], 100).unwrap();
+        let mut space = PageAllocator::new(vec![run(0, 2), run(5, 5), run(20, 1)], 100).unwrap();
         assert_eq!((space.used(), space.available()), (8, 92));
         assert_eq!(space.take(2), Some(run(2, 2)));
         assert_eq!(space.take(4), Some(run(10, 4)));
@@ -188,24 +188,24 @@ mod tests {
 
     #[test]
     fn pages_given_back_are_joined_and_lower_the_end() {
-        let mut space = Allocator::new(vec![run(0, 10)], 100).unwrap();
-        space.give(run(4, 2));
-        space.give(run(8, 2));
+        let mut space = PageAllocator::new(vec![run(0, 10)], 100).unwrap();
+        space.free_run(run(4, 2));
+        space.free_run(run(8, 2));
         assert_eq!(space.end, 8);
-        space.give(run(6, 2));
+        space.free_run(run(6, 2));
         assert_eq!((space.end, space.used()), (4, 4));
         assert!(space.free.is_empty());
     }
 
     #[test]
     fn a_page_that_is_used_twice_is_an_error() {
-        assert!(Allocator::new(vec![run(0, 3), run(2, 1)], 100).is_err());
-        assert!(Allocator::new(vec![run(99, 2)], 100).is_err());
+        assert!(PageAllocator::new(vec![run(0, 3), run(2, 1)], 100).is_err());
+        assert!(PageAllocator::new(vec![run(99, 2)], 100).is_err());
     }
 
     #[test]
     fn a_full_volume_yields_nothing() {
-        let mut space = Allocator::new(vec![run(0, 10)], 10).unwrap();
+        let mut space = PageAllocator::new(vec![run(0, 10)], 10).unwrap();
         assert_eq!(space.take(1), None);
     }
 }

@@ -1,6 +1,6 @@
 //! Why an operation on the files of a volume fails.
 
-use quorate_volume::PagesError;
+use quorate_volume::PageIoError;
 
 /// Why an operation fails. Each has one error number of POSIX.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -43,17 +43,17 @@ pub enum FsError {
     ReadOnly,
     /// EIO: the pages cannot be read or written any more.
     #[error(transparent)]
-    Pages(PagesError),
+    Pages(PageIoError),
     /// EIO: the volume contains no file system, or a corrupt one.
     #[error("the volume holds no valid file system: {0}")]
     Corrupt(String),
 }
 
-impl From<PagesError> for FsError {
-    fn from(error: PagesError) -> Self {
+impl From<PageIoError> for FsError {
+    fn from(error: PageIoError) -> Self {
         match error {
-            PagesError::NoSpace(_) | PagesError::BeyondEnd(_) => FsError::NoSpace,
-            PagesError::ReadOnly => FsError::ReadOnly,
+            PageIoError::NoSpace(_) | PageIoError::BeyondEnd(_) => FsError::NoSpace,
+            PageIoError::ReadOnly => FsError::ReadOnly,
             other => FsError::Pages(other),
         }
     }

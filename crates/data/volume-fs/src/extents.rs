@@ -2,20 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use crate::allocate::Run;
-use crate::rows::RowId;
+use crate::allocate::PageRun;
+use crate::metadata_heap::MetadataRowId;
 
 /// Consecutive blocks stored in consecutive pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Extent {
     pub(crate) page: u64,
     pub(crate) len: u64,
-    pub(crate) row: RowId,
+    pub(crate) row: MetadataRowId,
 }
 
 impl Extent {
-    pub(crate) fn run(self) -> Run {
-        Run {
+    pub(crate) fn run(self) -> PageRun {
+        PageRun {
             start: self.page,
             len: self.len,
         }
@@ -116,7 +116,7 @@ impl Extents {
 mod tests {
     use super::*;
 
-    const ROW: RowId = RowId { page: 1, slot: 0 };
+    const ROW: MetadataRowId = MetadataRowId { page: 1, slot: 0 };
 
     fn extent(page: u64, len: u64) -> Extent {
         Extent {

@@ -6,9 +6,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use quorate_volume::protocol::Lsn;
 
 use crate::extents::Extents;
-use crate::records::{INODE_BYTES, InodeRow};
-use crate::rows::RowId;
-use crate::unit::Name;
+use crate::metadata_heap::MetadataRowId;
+use crate::row_formats::{INODE_BYTES, InodeRow};
+use crate::write_batch::EntryName;
 
 /// The root folder's number.
 pub(crate) const ROOT: u64 = 1;
@@ -29,7 +29,7 @@ impl Ino {
 
 /// A file's attributes, as `stat` reports them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Attributes {
+pub struct FileAttributes {
     /// The inode number.
     pub ino: Ino,
     /// Type and permissions, as in `st_mode`.
@@ -60,7 +60,7 @@ pub struct Attributes {
 pub(crate) struct Inode {
     pub(crate) attributes: InodeRow,
     /// The location of the inode's row in the file system's metadata pages. The next field is the row's stored content.
-    pub(crate) row: RowId,
+    pub(crate) row: MetadataRowId,
     pub(crate) stored: [u8; INODE_BYTES],
     pub(crate) extents: Extents,
     /// The folder's entries; none for other inodes.
@@ -78,22 +78,22 @@ pub(crate) struct Inode {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Folder {
     pub(crate) parent: u64,
-    pub(crate) entries: BTreeMap<Name, Entry>,
+    pub(crate) entries: BTreeMap<EntryName, FolderEntry>,
     /// The folder's names by `readdir` cookie. A listing can resume after a cookie even if earlier entries were added or removed.
-    pub(crate) order: BTreeMap<u64, Name>,
+    pub(crate) order: BTreeMap<u64, EntryName>,
     /// How many of the entries are folders.
     pub(crate) folders: u32,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Entry {
+pub(crate) struct FolderEntry {
     pub(crate) ino: u64,
-    pub(crate) row: RowId,
+    pub(crate) row: MetadataRowId,
     pub(crate) cookie: u64,
 }
 
 impl Inode {
-    pub(crate) fn new(attributes: InodeRow, row: RowId) -> Inode {
+    pub(crate) fn new(attributes: InodeRow, row: MetadataRowId) -> Inode {
         Inode {
             attributes,
             row,
@@ -115,9 +115,9 @@ impl Inode {
         self.attributes.mode & TYPE == LINK
     }
 
-    pub(crate) fn attributes(&self, page_bytes: u64) -> Attributes {
+    pub(crate) fn attributes(&self, page_bytes: u64) -> FileAttributes {
         let row = &self.attributes;
-        Attributes {
+        FileAttributes {
             ino: Ino(row.ino),
             mode: row.mode,
             uid: row.uid,

@@ -14,32 +14,33 @@
 //! Must not know replication rules.
 
 mod allocate;
-mod check;
+mod block_mapping;
+mod consistency_check;
 mod error;
 mod extents;
 mod filesystem;
-mod follower;
 pub mod fuse;
-mod growth;
-pub mod hold;
 mod inode;
 mod load;
-mod mapping;
+mod metadata;
+mod metadata_heap;
 mod overlay;
-mod own_pages;
+mod overlay_pages;
 mod page_map;
-mod records;
-mod rows;
-mod state;
+mod preallocation;
+mod reader;
+mod row_formats;
+pub mod split_writes;
 mod superblock;
 pub mod testing;
-mod unit;
+mod write_batch;
 
 pub use error::FsError;
 pub use filesystem::{
-    AllocateHow, FileSystem, Listed, Owner, RenameHow, Seek, SetAttributes, Statistics,
+    FallocateMode, FileOwner, FileSystem, FsUsageStats, ListedDirEntry, RenameMode, SeekTarget,
+    SetAttributes,
 };
-pub use follower::{FileKind, FollowError, Follower, Sharing};
-pub use inode::{Attributes, Ino};
+pub use inode::{FileAttributes, Ino};
 pub use overlay::Overlay;
-pub use own_pages::Stamp;
+pub use overlay_pages::OverlayWriteSequence;
+pub use reader::{FileSharingRules, ReaderFileSystem, SharedFileKind, SnapshotSwitchError};

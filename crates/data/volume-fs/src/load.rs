@@ -3,35 +3,35 @@
 use std::collections::{BTreeMap, HashMap};
 
 use quorate_volume::protocol::{Lsn, PageId};
-use quorate_volume::{Pages, Point};
+use quorate_volume::{ConsistencyPointFlag, PageDevice};
 
-use crate::allocate::{Allocator, Run};
+use crate::allocate::{PageAllocator, PageRun};
 use crate::error::FsError;
 use crate::extents::Extent;
-use crate::hold::Holds;
 use crate::inode::{Inode, ROOT, folder_mode};
-use crate::records::{EntryRow, ExtentRow, InodeRow};
-use crate::rows::{RowId, Rows, Tag};
-use crate::state::State;
+use crate::metadata::FsMetadata;
+use crate::metadata_heap::{MetadataHeap, MetadataRowId, MetadataRowTag};
+use crate::row_formats::{EntryRow, ExtentRow, InodeRow};
+use crate::split_writes::PendingSplitWrites;
 use crate::superblock;
-use crate::unit::Unit;
+use crate::write_batch::AtomicWriteBatch;
 
 /// Pages that are read at once.
 const BATCH_PAGES: usize = 256;
 
-pub(crate) fn empty(pages: &dyn Pages, runs: Vec<Run>) -> State {
-    State {
+pub(crate) fn empty(pages: &dyn PageDevice, runs: Vec<PageRun>) -> FsMetadata {
+    FsMetadata {
         page_bytes: pages.page_bytes() as u64,
         inodes: HashMap::new(),
-        rows: Rows::new(pages.page_bytes()),
+        rows: MetadataHeap::new(pages.page_bytes()),
         runs,
-        space: Allocator::new(Vec::new(), pages.pages_max()).expect("nothing is used twice"),
+        space: PageAllocator::new(Vec::new(), pages.pages_max()).expect("nothing is used twice"),
         ready: BTreeMap::new(),
         ready_pages: 0,
         next_ino: ROOT,
         next_cookie: 3,
         dying: Vec::new(),
-        holds: Holds::default(),
+        holds: PendingSplitWrites::default(),
         point_owed: false,
         last: Lsn(0),
         failed: None,
@@ -42,11 +42,11 @@ pub(crate) fn empty(pages: &dyn Pages, runs: Vec<Run>) -> State {
 ///
 /// # Errors
 /// When the pages cannot be written.
-pub(crate) fn format(pages: &dyn Pages, now: i64) -> Result<(), FsError> {
+pub(crate) fn format(pages: &dyn PageDevice, now: i64) -> Result<(), FsError> {
     let mut state = empty(pages, Vec::new());
-    let superblock = Run { start: 0, len: 1 };
-    state.space = Allocator::new(vec![superblock], pages.pages_max())?;
-    let mut unit = Unit::default();
+    let superblock = PageRun { start: 0, len: 1 };
+    state.space = PageAllocator::new(vec![superblock], pages.pages_max())?;
+    let mut unit = AtomicWriteBatch::default();
     superblock::write_head(&mut unit, pages.page_bytes());
     let root = InodeRow {
         ino: ROOT,
@@ -60,7 +60,7 @@ pub(crate) fn format(pages: &dyn Pages, now: i64) -> Result<(), FsError> {
         atime: now,
     };
     state.add_inode(&mut unit, root)?;
-    let lsn = pages.write(unit.finish().0, Point::Consistent)?;
+    let lsn = pages.write(unit.finish().0, ConsistencyPointFlag::Consistent)?;
     pages.sync(lsn)?;
     Ok(())
 }
@@ -69,7 +69,7 @@ pub(crate) fn format(pages: &dyn Pages, now: i64) -> Result<(), FsError> {
 ///
 /// # Errors
 /// When pages cannot be read or do not make sense.
-pub(crate) fn load(pages: &dyn Pages) -> Result<Option<State>, FsError> {
+pub(crate) fn load(pages: &dyn PageDevice) -> Result<Option<FsMetadata>, FsError> {
     let Some(runs) = superblock::read(&pages.read(PageId(0))?)? else {
         return Ok(None);
     };
@@ -77,7 +77,7 @@ pub(crate) fn load(pages: &dyn Pages) -> Result<Option<State>, FsError> {
     if runs.iter().any(|run| run.start >= max || run.len > max) {
         return Err(FsError::Corrupt("metadata beyond the end".to_owned()));
     }
-    let mut found = Found::default();
+    let mut found = LoadedMetadataRows::default();
     let mut state = empty(pages, runs);
     let ids: Vec<PageId> = state
         .runs
@@ -98,18 +98,23 @@ pub(crate) fn load(pages: &dyn Pages) -> Result<Option<State>, FsError> {
 
 /// The metadata rows read from the volume, unordered.
 #[derive(Default)]
-struct Found {
-    inodes: Vec<(RowId, InodeRow)>,
-    extents: Vec<(RowId, ExtentRow)>,
-    entries: Vec<(RowId, u64, u64, Box<[u8]>)>,
+struct LoadedMetadataRows {
+    inodes: Vec<(MetadataRowId, InodeRow)>,
+    extents: Vec<(MetadataRowId, ExtentRow)>,
+    entries: Vec<(MetadataRowId, u64, u64, Box<[u8]>)>,
 }
 
-impl Found {
-    fn take(&mut self, row: RowId, tag: Tag, payload: &[u8]) -> Result<(), FsError> {
+impl LoadedMetadataRows {
+    fn take(
+        &mut self,
+        row: MetadataRowId,
+        tag: MetadataRowTag,
+        payload: &[u8],
+    ) -> Result<(), FsError> {
         match tag {
-            Tag::Inode => self.inodes.push((row, InodeRow::decode(payload)?)),
-            Tag::Extent => self.extents.push((row, ExtentRow::decode(payload)?)),
-            Tag::Entry => {
+            MetadataRowTag::Inode => self.inodes.push((row, InodeRow::decode(payload)?)),
+            MetadataRowTag::Extent => self.extents.push((row, ExtentRow::decode(payload)?)),
+            MetadataRowTag::Entry => {
                 let entry = EntryRow::decode(payload)?;
                 self.entries
                     .push((row, entry.parent, entry.ino, entry.name.into()));
@@ -118,7 +123,7 @@ impl Found {
         Ok(())
     }
 
-    fn into_state(mut self, state: &mut State, max: u64) -> Result<(), FsError> {
+    fn into_state(mut self, state: &mut FsMetadata, max: u64) -> Result<(), FsError> {
         let corrupt = |why: String| FsError::Corrupt(why);
         for (row, attributes) in self.inodes {
             state.next_ino = state.next_ino.max(attributes.ino + 1);
@@ -127,10 +132,10 @@ impl Found {
                 return Err(corrupt(format!("inode {} twice", attributes.ino)));
             }
         }
-        let mut used = vec![Run { start: 0, len: 1 }];
+        let mut used = vec![PageRun { start: 0, len: 1 }];
         used.extend(state.runs.iter().copied());
         for (row, record) in self.extents {
-            let run = Run {
+            let run = PageRun {
                 start: record.page,
                 len: u64::from(record.pages),
             };
@@ -148,7 +153,7 @@ impl Found {
             };
             inode.extents.set(record.block, extent);
         }
-        state.space = Allocator::new(used, max)?;
+        state.space = PageAllocator::new(used, max)?;
         self.entries.sort_unstable();
         for (row, parent, ino, name) in self.entries {
             state

@@ -12,12 +12,12 @@ use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::{Bytes, BytesMut};
 use quorate_volume::protocol::{Lsn, PageId};
-use quorate_volume::{Content, PageWrite, Pages, PagesError, Point};
+use quorate_volume::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent};
 
-use crate::allocate::Run;
-use crate::own_pages::OwnPages;
+use crate::allocate::PageRun;
+use crate::overlay_pages::OverlayPages;
 use crate::page_map::PageMap;
-use crate::unit::{Unit, zeros};
+use crate::write_batch::{AtomicWriteBatch, zeros};
 
 /// The number of a promoted reader instance's locally written pages that are written back to the volume in one batch.
 const DRAINED_PAGES: usize = 32;
@@ -27,39 +27,39 @@ pub struct Overlay {
     page_bytes: usize,
     pages_max: u64,
     bytes_used: Arc<AtomicU64>,
-    layers: RwLock<Layers>,
+    layers: RwLock<OverlayLayers>,
 }
 
-pub(crate) struct Layers {
-    pub(crate) own: OwnPages,
-    pub(crate) bases: Vec<Base>,
+pub(crate) struct OverlayLayers {
+    pub(crate) own: OverlayPages,
+    pub(crate) bases: Vec<OverlayBaseLayer>,
     /// The location of the database's checkpoint pointer. Set once the reader instance has been promoted, and writes to the volume.
-    pub(crate) checkpoint: Option<Checkpoint>,
+    pub(crate) checkpoint: Option<CheckpointPointerLocation>,
 }
 
-pub(crate) struct Base {
-    pub(crate) pages: Arc<dyn Pages>,
+pub(crate) struct OverlayBaseLayer {
+    pub(crate) pages: Arc<dyn PageDevice>,
     pub(crate) map: PageMap,
 }
 
 /// The location of the engine's checkpoint pointer. These bytes must not change until all of the reader's local pages are in the
 /// volume.
-pub(crate) struct Checkpoint {
+pub(crate) struct CheckpointPointerLocation {
     pub(crate) page: PageId,
     pub(crate) bytes: Range<usize>,
 }
 
-impl Base {
+impl OverlayBaseLayer {
     /// Wraps read-only pages as an overlay's base layer, with an identity mapping of page numbers.
-    pub(crate) fn whole(pages: Arc<dyn Pages>) -> Base {
+    pub(crate) fn whole(pages: Arc<dyn PageDevice>) -> OverlayBaseLayer {
         let map = PageMap::from_iter([(
             0,
-            Run {
+            PageRun {
                 start: 0,
                 len: pages.pages_max(),
             },
         )]);
-        Base { pages, map }
+        OverlayBaseLayer { pages, map }
     }
 }
 
@@ -69,15 +69,15 @@ impl Overlay {
     ///
     /// # Errors
     /// When the file cannot be created.
-    pub fn new(base: Arc<dyn Pages>, path: &Path) -> io::Result<Overlay> {
-        let own = OwnPages::create(path, base.page_bytes())?;
+    pub fn new(base: Arc<dyn PageDevice>, path: &Path) -> io::Result<Overlay> {
+        let own = OverlayPages::create(path, base.page_bytes())?;
         Ok(Overlay {
             bytes_used: own.bytes_used.clone(),
             page_bytes: base.page_bytes(),
             pages_max: base.pages_max(),
-            layers: RwLock::new(Layers {
+            layers: RwLock::new(OverlayLayers {
                 own,
-                bases: vec![Base::whole(base)],
+                bases: vec![OverlayBaseLayer::whole(base)],
                 checkpoint: None,
             }),
         })
@@ -89,16 +89,16 @@ impl Overlay {
         self.bytes_used.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn layers(&self) -> RwLockReadGuard<'_, Layers> {
+    pub(crate) fn layers(&self) -> RwLockReadGuard<'_, OverlayLayers> {
         self.layers.read().expect("no write panics half done")
     }
 
-    pub(crate) fn layers_mut(&self) -> RwLockWriteGuard<'_, Layers> {
+    pub(crate) fn layers_mut(&self) -> RwLockWriteGuard<'_, OverlayLayers> {
         self.layers.write().expect("no write panics half done")
     }
 
     /// Frees the disk space of dropped pages.
-    pub(crate) fn shrink(&self) -> Result<(), PagesError> {
+    pub(crate) fn shrink(&self) -> Result<(), PageIoError> {
         let mut next = Some(0);
         while let Some(from) = next {
             next = self.layers().own.punch(from)?;
@@ -107,14 +107,14 @@ impl Overlay {
     }
 }
 
-impl Layers {
+impl OverlayLayers {
     /// The index of the overlay's read-only base layer that has a page, and the page's number in that layer.
     fn locate(&self, page: PageId) -> Option<(usize, PageId)> {
         let mut bases = self.bases.iter().enumerate();
         bases.find_map(|(index, base)| Some((index, PageId(base.map.get(page.0)?))))
     }
 
-    fn read(&self, page: PageId) -> Result<Bytes, PagesError> {
+    fn read(&self, page: PageId) -> Result<Bytes, PageIoError> {
         match (self.own.read(page.0)?, self.locate(page)) {
             (Some(own), _) => Ok(own),
             (None, Some((base, page))) => self.bases[base].pages.read(page),
@@ -123,12 +123,12 @@ impl Layers {
     }
 
     /// Returns the full content that a page would have after this write.
-    fn after(&self, write: &PageWrite) -> Result<Bytes, PagesError> {
+    fn after(&self, write: &PageWrite) -> Result<Bytes, PageIoError> {
         let page_bytes = self.bases[0].pages.page_bytes();
         Ok(match &write.content {
-            Content::Discard => zeros(page_bytes),
-            Content::Bytes { data, .. } if data.len() == page_bytes => data.clone(),
-            Content::Bytes { offset, data } => {
+            PageWriteContent::Discard => zeros(page_bytes),
+            PageWriteContent::Bytes { data, .. } if data.len() == page_bytes => data.clone(),
+            PageWriteContent::Bytes { offset, data } => {
                 let mut page = BytesMut::from(self.read(write.page)?);
                 page[*offset..offset + data.len()].copy_from_slice(data);
                 page.freeze()
@@ -136,28 +136,32 @@ impl Layers {
         })
     }
 
-    fn write_own(&mut self, write: &PageWrite) -> Result<(), PagesError> {
+    fn write_own(&mut self, write: &PageWrite) -> Result<(), PageIoError> {
         let page = write.page.0;
         match &write.content {
-            Content::Discard => self.own.discard(page),
-            Content::Bytes { offset, data } if self.own.place_of(page).is_some() => {
+            PageWriteContent::Discard => self.own.discard(page),
+            PageWriteContent::Bytes { offset, data } if self.own.place_of(page).is_some() => {
                 self.own.write(page, *offset, data)?
             }
-            Content::Bytes { .. } => self.own.write(page, 0, &self.after(write)?)?,
+            PageWriteContent::Bytes { .. } => self.own.write(page, 0, &self.after(write)?)?,
         }
         Ok(())
     }
 
-    fn write_through(&mut self, writes: Vec<PageWrite>, point: Point) -> Result<Lsn, PagesError> {
+    fn write_through(
+        &mut self,
+        writes: Vec<PageWrite>,
+        point: ConsistencyPointFlag,
+    ) -> Result<Lsn, PageIoError> {
         if self.moves_checkpoint(&writes)? {
-            while self.drain(Point::Inside)?.is_some() {}
+            while self.drain(ConsistencyPointFlag::Inside)?.is_some() {}
         }
         let touched: Vec<u64> = writes.iter().map(|write| write.page.0).collect();
         self.write_after_own(&touched, writes, point)
     }
 
-    fn moves_checkpoint(&self, writes: &[PageWrite]) -> Result<bool, PagesError> {
-        let Some(Checkpoint { page, bytes }) = &self.checkpoint else {
+    fn moves_checkpoint(&self, writes: &[PageWrite]) -> Result<bool, PageIoError> {
+        let Some(CheckpointPointerLocation { page, bytes }) = &self.checkpoint else {
             return Ok(false);
         };
         for write in writes.iter().filter(|write| write.page == *page) {
@@ -169,7 +173,10 @@ impl Layers {
     }
 
     /// Writes a batch of a promoted reader instance's local pages back to the volume. None if no local page is left.
-    pub(crate) fn drain(&mut self, point: Point) -> Result<Option<Lsn>, PagesError> {
+    pub(crate) fn drain(
+        &mut self,
+        point: ConsistencyPointFlag,
+    ) -> Result<Option<Lsn>, PageIoError> {
         let pages: Vec<u64> = self.own.pages.keys().copied().take(DRAINED_PAGES).collect();
         if pages.is_empty() {
             return Ok(None);
@@ -182,9 +189,9 @@ impl Layers {
         &mut self,
         pages: &[u64],
         writes: Vec<PageWrite>,
-        point: Point,
-    ) -> Result<Lsn, PagesError> {
-        let mut unit = Unit::default();
+        point: ConsistencyPointFlag,
+    ) -> Result<Lsn, PageIoError> {
+        let mut unit = AtomicWriteBatch::default();
         for page in pages {
             if let Some(bytes) = self.own.read(*page)? {
                 unit.bytes(*page, 0, bytes);
@@ -197,14 +204,14 @@ impl Layers {
         Ok(lsn)
     }
 
-    fn volume(&self) -> Option<Arc<dyn Pages>> {
+    fn volume(&self) -> Option<Arc<dyn PageDevice>> {
         self.checkpoint
             .as_ref()
             .map(|_| self.bases[0].pages.clone())
     }
 }
 
-impl Pages for Overlay {
+impl PageDevice for Overlay {
     fn page_bytes(&self) -> usize {
         self.page_bytes
     }
@@ -213,15 +220,15 @@ impl Pages for Overlay {
         self.pages_max
     }
 
-    fn read(&self, page: PageId) -> Result<Bytes, PagesError> {
+    fn read(&self, page: PageId) -> Result<Bytes, PageIoError> {
         let pages = self.read_many(&[page])?;
         Ok(pages.into_iter().next().expect("one page was asked for"))
     }
 
-    fn read_many(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
+    fn read_many(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PageIoError> {
         let mut found = vec![zeros(self.page_bytes); pages.len()];
         let layers = self.layers();
-        let of_base = |base: &Base| (base.pages.clone(), Vec::new(), Vec::new());
+        let of_base = |base: &OverlayBaseLayer| (base.pages.clone(), Vec::new(), Vec::new());
         let mut requested: Vec<_> = layers.bases.iter().map(of_base).collect();
         for (at, page) in pages.iter().enumerate() {
             if let Some(own) = layers.own.read(page.0)? {
@@ -242,9 +249,13 @@ impl Pages for Overlay {
 
     /// Writes pages locally, or to the volume once the reader has taken it over. Local writes return LSN 0, for which no sync
     /// waits.
-    fn write(&self, writes: Vec<PageWrite>, point: Point) -> Result<Lsn, PagesError> {
+    fn write(
+        &self,
+        writes: Vec<PageWrite>,
+        point: ConsistencyPointFlag,
+    ) -> Result<Lsn, PageIoError> {
         if let Some(beyond) = writes.iter().find(|write| write.page.0 >= self.pages_max) {
-            return Err(PagesError::BeyondEnd(beyond.page));
+            return Err(PageIoError::BeyondEnd(beyond.page));
         }
         let mut layers = self.layers_mut();
         match layers.volume() {
@@ -260,7 +271,7 @@ impl Pages for Overlay {
         }
     }
 
-    fn sync(&self, lsn: Lsn) -> Result<(), PagesError> {
+    fn sync(&self, lsn: Lsn) -> Result<(), PageIoError> {
         let volume = self.layers().volume();
         volume.map_or(Ok(()), |volume| volume.sync(lsn))
     }
@@ -274,7 +285,7 @@ mod tests {
     fn bytes(page: u64, offset: usize, data: &'static [u8]) -> PageWrite {
         PageWrite {
             page: PageId(page),
-            content: Content::Bytes {
+            content: PageWriteContent::Bytes {
                 offset,
                 data: Bytes::from_static(data),
             },
@@ -285,13 +296,13 @@ mod tests {
     fn changes_lie_over_the_base_and_leave_it_alone() {
         let base = Arc::new(MemoryPages::new(4096, 100));
         let first = vec![bytes(1, 0, b"base"), bytes(2, 0, b"base")];
-        base.write(first, Point::Consistent).unwrap();
+        base.write(first, ConsistencyPointFlag::Consistent).unwrap();
         let folder = tempfile::tempdir().unwrap();
         let overlay = Overlay::new(base.clone(), &folder.path().join("overlay")).unwrap();
         overlay
             .write(
                 vec![bytes(1, 2, b"XX"), bytes(9, 4000, b"far")],
-                Point::Inside,
+                ConsistencyPointFlag::Inside,
             )
             .unwrap();
         assert_eq!(&overlay.read(PageId(1)).unwrap()[..5], b"baXX\0");
@@ -301,19 +312,22 @@ mod tests {
         assert_eq!(overlay.bytes_used(), 2 * 4096);
         let discard = |page| PageWrite {
             page: PageId(page),
-            content: Content::Discard,
+            content: PageWriteContent::Discard,
         };
         overlay
-            .write(vec![discard(1), discard(2)], Point::Consistent)
+            .write(
+                vec![discard(1), discard(2)],
+                ConsistencyPointFlag::Consistent,
+            )
             .unwrap();
         let gone = overlay.read_many(&[PageId(1), PageId(2)]).unwrap();
         assert!(gone.iter().all(|page| page.iter().all(|byte| *byte == 0)));
         overlay
-            .write(vec![bytes(2, 1, b"Y")], Point::Consistent)
+            .write(vec![bytes(2, 1, b"Y")], ConsistencyPointFlag::Consistent)
             .unwrap();
         assert_eq!(&overlay.read(PageId(2)).unwrap()[..5], b"\0Y\0\0\0");
         assert_eq!(overlay.bytes_used(), 2 * 4096, "the space is reused");
-        let beyond = overlay.write(vec![bytes(100, 0, b"x")], Point::Consistent);
-        assert_eq!(beyond, Err(PagesError::BeyondEnd(PageId(100))));
+        let beyond = overlay.write(vec![bytes(100, 0, b"x")], ConsistencyPointFlag::Consistent);
+        assert_eq!(beyond, Err(PageIoError::BeyondEnd(PageId(100))));
     }
 }

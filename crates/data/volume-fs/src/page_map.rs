@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::allocate::Run;
+use crate::allocate::PageRun;
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct PageMap(BTreeMap<u64, Run>);
+pub(crate) struct PageMap(BTreeMap<u64, PageRun>);
 
 impl PageMap {
     pub(crate) fn get(&self, page: u64) -> Option<u64> {
@@ -14,7 +14,7 @@ impl PageMap {
     }
 
     /// Maps the pages from `first` on to the page range `to`. None of them may be mapped yet.
-    pub(crate) fn insert(&mut self, first: u64, mut to: Run) {
+    pub(crate) fn insert(&mut self, first: u64, mut to: PageRun) {
         let after = first + to.len;
         if let Some(next) = self.0.get(&after).filter(|next| next.start == to.end()) {
             to.len += next.len;
@@ -41,7 +41,7 @@ impl PageMap {
         for (skipped, len) in parts.into_iter().filter(|(_, len)| *len > 0) {
             self.0.insert(
                 first + skipped,
-                Run {
+                PageRun {
                     start: to.start + skipped,
                     len,
                 },
@@ -50,15 +50,15 @@ impl PageMap {
     }
 
     /// The page ranges that have a mapping.
-    pub(crate) fn runs(&self) -> impl Iterator<Item = Run> {
-        self.0.iter().map(|(first, to)| Run {
+    pub(crate) fn runs(&self) -> impl Iterator<Item = PageRun> {
+        self.0.iter().map(|(first, to)| PageRun {
             start: *first,
             len: to.len,
         })
     }
 
     /// Splits a page range at mapping boundaries. Each part comes with its first page's target, or none if it is unmapped.
-    pub(crate) fn pieces(&self, run: Run) -> impl Iterator<Item = (Run, Option<u64>)> {
+    pub(crate) fn pieces(&self, run: PageRun) -> impl Iterator<Item = (PageRun, Option<u64>)> {
         let mut start = run.start;
         std::iter::from_fn(move || {
             if start >= run.end() {
@@ -73,7 +73,7 @@ impl PageMap {
                     .map(|(first, to)| first + to.len),
                 None => self.0.range(start..).next().map(|(first, _)| *first),
             };
-            let piece = Run {
+            let piece = PageRun {
                 start,
                 len: end.unwrap_or(u64::MAX).min(run.end()) - start,
             };
@@ -89,7 +89,7 @@ impl PageMap {
             .filter_map(|(piece, to)| {
                 Some((
                     piece.start,
-                    Run {
+                    PageRun {
                         start: to?,
                         len: piece.len,
                     },
@@ -99,8 +99,8 @@ impl PageMap {
     }
 }
 
-impl FromIterator<(u64, Run)> for PageMap {
-    fn from_iter<I: IntoIterator<Item = (u64, Run)>>(runs: I) -> PageMap {
+impl FromIterator<(u64, PageRun)> for PageMap {
+    fn from_iter<I: IntoIterator<Item = (u64, PageRun)>>(runs: I) -> PageMap {
         let mut map = PageMap::default();
         for (first, to) in runs {
             map.insert(first, to);

@@ -8,9 +8,9 @@
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::allocate::Run;
+use crate::allocate::PageRun;
 use crate::error::FsError;
-use crate::unit::Unit;
+use crate::write_batch::AtomicWriteBatch;
 
 const MAGIC: &[u8; 8] = b"QUORATEF";
 const VERSION: u32 = 1;
@@ -34,12 +34,12 @@ fn head(page_bytes: usize) -> [u8; 24] {
 }
 
 /// Writes the header of a new file system's superblock, which lists no metadata pages yet.
-pub(crate) fn write_head(unit: &mut Unit, page_bytes: usize) {
+pub(crate) fn write_head(unit: &mut AtomicWriteBatch, page_bytes: usize) {
     unit.bytes(0, 0, Bytes::copy_from_slice(&head(page_bytes)));
 }
 
 /// Writes one entry of the superblock's list of metadata page ranges.
-pub(crate) fn write_run(unit: &mut Unit, index: usize, run: Run) {
+pub(crate) fn write_run(unit: &mut AtomicWriteBatch, index: usize, run: PageRun) {
     let mut bytes = [0; RUN_BYTES];
     bytes[..8].copy_from_slice(&run.start.to_le_bytes());
     bytes[8..].copy_from_slice(&run.len.to_le_bytes());
@@ -55,7 +55,7 @@ pub(crate) fn write_run(unit: &mut Unit, index: usize, run: Run) {
 ///
 /// # Errors
 /// When the page is not a superblock, or is of another format version or page size.
-pub(crate) fn read(page: &[u8]) -> Result<Option<Vec<Run>>, FsError> {
+pub(crate) fn read(page: &[u8]) -> Result<Option<Vec<PageRun>>, FsError> {
     if page.iter().all(|byte| *byte == 0) {
         return Ok(None);
     }
@@ -78,7 +78,7 @@ pub(crate) fn read(page: &[u8]) -> Result<Option<Vec<Run>>, FsError> {
     }
     let runs = (0..runs_max(page.len()))
         .map(|index| RUNS_AT + index * RUN_BYTES)
-        .map(|at| Run {
+        .map(|at| PageRun {
             start: number(at),
             len: number(at + 8),
         })

@@ -5,22 +5,22 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_volume::{Content, PageWrite, Pages, Point};
+use quorate_volume::{ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent};
 use quorate_volume_fs::testing::MemoryPages;
-use quorate_volume_fs::{AllocateHow, FileSystem, Ino, Owner, RenameHow};
+use quorate_volume_fs::{FallocateMode, FileOwner, FileSystem, Ino, RenameMode};
 
-const OWNER: Owner = Owner { uid: 0, gid: 0 };
+const OWNER: FileOwner = FileOwner { uid: 0, gid: 0 };
 
-struct World {
+struct WriteCostFixture {
     pages: Arc<MemoryPages>,
     fs: FileSystem,
 }
 
-impl World {
-    fn new() -> World {
+impl WriteCostFixture {
+    fn new() -> WriteCostFixture {
         let pages = Arc::new(MemoryPages::new(8192, 100_000));
-        let fs = FileSystem::open_or_format(pages.clone() as Arc<dyn Pages>).unwrap();
-        World { pages, fs }
+        let fs = FileSystem::open_or_format(pages.clone() as Arc<dyn PageDevice>).unwrap();
+        WriteCostFixture { pages, fs }
     }
 
     /// Measures an operation's cost: atomic batches, page writes and bytes.
@@ -48,7 +48,7 @@ impl World {
 
 #[test]
 fn a_page_more_costs_the_page_and_some_bytes() {
-    let world = World::new();
+    let world = WriteCostFixture::new();
     let file = world.make("file");
     world.write(file, 0, 1);
     let (units, writes, bytes) = world.cost(|| world.write(file, 1, 1));
@@ -58,7 +58,7 @@ fn a_page_more_costs_the_page_and_some_bytes() {
 
 #[test]
 fn a_page_again_costs_the_page_alone() {
-    let world = World::new();
+    let world = WriteCostFixture::new();
     let file = world.make("file");
     world.write(file, 0, 1);
     assert_eq!(world.cost(|| world.write(file, 0, 2)), (1, 1, 8192));
@@ -70,7 +70,7 @@ fn a_page_again_costs_the_page_alone() {
 
 #[test]
 fn names_cost_tens_of_bytes() {
-    let world = World::new();
+    let world = WriteCostFixture::new();
     let (_, writes, bytes) = world.cost(|| {
         world.make("16384");
     });
@@ -78,7 +78,7 @@ fn names_cost_tens_of_bytes() {
     let from = (Ino::ROOT, &b"16384"[..]);
     let to = (Ino::ROOT, &b"16385"[..]);
     let (_, writes, bytes) = world.cost(|| {
-        world.fs.rename(from, to, RenameHow::Replace).unwrap();
+        world.fs.rename(from, to, RenameMode::Replace).unwrap();
     });
     assert!(writes <= 2 && bytes <= 64, "{writes} writes, {bytes} bytes");
     let (_, writes, bytes) = world.cost(|| world.fs.unlink(Ino::ROOT, b"16385").unwrap());
@@ -87,10 +87,10 @@ fn names_cost_tens_of_bytes() {
 
 #[test]
 fn space_for_half_a_gigabyte_costs_tens_of_bytes() {
-    let world = World::new();
+    let world = WriteCostFixture::new();
     let file = world.make("file");
     let (units, writes, bytes) = world.cost(|| {
-        let how = AllocateHow::Grow;
+        let how = FallocateMode::Grow;
         world.fs.allocate(file, 0, 500 << 20, how).unwrap();
     });
     assert_eq!((units, writes), (1, 2));
@@ -99,7 +99,7 @@ fn space_for_half_a_gigabyte_costs_tens_of_bytes() {
 
 #[test]
 fn files_that_grow_in_turn_keep_their_pages_together() {
-    let world = World::new();
+    let world = WriteCostFixture::new();
     let files: Vec<Ino> = (0..8).map(|n| world.make(&format!("{n}"))).collect();
     let from = world.pages.units();
     for page in 0..2_000 {
@@ -108,8 +108,8 @@ fn files_that_grow_in_turn_keep_their_pages_together() {
         }
     }
     let units = world.pages.units_from(from);
-    let data_page = |unit: &(Vec<PageWrite>, Point)| {
-        let whole = |write: &&PageWrite| matches!(&write.content, Content::Bytes { data, .. } if data.len() == 8192);
+    let data_page = |unit: &(Vec<PageWrite>, ConsistencyPointFlag)| {
+        let whole = |write: &&PageWrite| matches!(&write.content, PageWriteContent::Bytes { data, .. } if data.len() == 8192);
         unit.0.iter().find(whole).unwrap().page.0
     };
     let of_first: Vec<u64> = units.iter().step_by(8).map(data_page).collect();

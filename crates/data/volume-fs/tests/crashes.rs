@@ -9,36 +9,38 @@ mod model;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::{Id, Model, Node, ROOT};
-use quorate_volume::Pages;
+use model::{FileSystemModel, ModelInode, ModelInodeId, ROOT};
+use quorate_volume::PageDevice;
 use quorate_volume_fs::testing::MemoryPages;
-use quorate_volume_fs::{AllocateHow, FileSystem, FsError, Ino, Owner, RenameHow, SetAttributes};
+use quorate_volume_fs::{
+    FallocateMode, FileOwner, FileSystem, FsError, Ino, RenameMode, SetAttributes,
+};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 const OPERATIONS: usize = 250;
 const INCARNATIONS: usize = 4;
-const OWNER: Owner = Owner { uid: 0, gid: 0 };
+const OWNER: FileOwner = FileOwner { uid: 0, gid: 0 };
 /// Large files make truncations that free their pages in several write batches.
 const SIZE_MAX: u64 = 3_000_000;
 
-struct World {
+struct CrashTestState {
     random: ChaCha8Rng,
     pages: Arc<MemoryPages>,
     fs: FileSystem,
-    model: Model,
+    model: FileSystemModel,
     /// The inodes that the test keeps referenced, as the kernel does for open files.
-    open: Vec<Id>,
+    open: Vec<ModelInodeId>,
     /// Each past state of the reference model, with the number of volume write batches after which the file system must match it.
-    story: Vec<(usize, Model)>,
+    story: Vec<(usize, FileSystemModel)>,
 }
 
-impl World {
-    fn new(seed: u64, pages: MemoryPages, model: Model) -> World {
+impl CrashTestState {
+    fn new(seed: u64, pages: MemoryPages, model: FileSystemModel) -> CrashTestState {
         let pages = Arc::new(pages);
-        let fs = FileSystem::open_or_format(pages.clone() as Arc<dyn Pages>).unwrap();
-        World {
+        let fs = FileSystem::open_or_format(pages.clone() as Arc<dyn PageDevice>).unwrap();
+        CrashTestState {
             random: ChaCha8Rng::seed_from_u64(seed),
             story: vec![(0, model.clone())],
             pages,
@@ -48,9 +50,9 @@ impl World {
         }
     }
 
-    fn any(&mut self, wanted: impl Fn(&Node) -> bool) -> Option<Id> {
+    fn any(&mut self, wanted: impl Fn(&ModelInode) -> bool) -> Option<ModelInodeId> {
         let nodes = self.model.nodes.iter();
-        let mut ids: Vec<Id> = nodes
+        let mut ids: Vec<ModelInodeId> = nodes
             .filter(|(_, n)| wanted(n))
             .map(|(id, _)| *id)
             .collect();
@@ -58,8 +60,8 @@ impl World {
         ids.choose(&mut self.random).copied()
     }
 
-    fn folder(&mut self) -> Id {
-        let found = self.any(|node| matches!(node, Node::Folder(_)));
+    fn folder(&mut self) -> ModelInodeId {
+        let found = self.any(|node| matches!(node, ModelInode::Folder(_)));
         // Skip unlinked inodes: only the root and those with a name qualify.
         found
             .filter(|id| *id == ROOT || self.model.links(*id) > 0)
@@ -113,16 +115,16 @@ impl World {
         let (made, node) = match self.random.random_range(0..10) {
             0..6 => {
                 let made = self.fs.make(at, bytes, 0o100_644, 0, OWNER);
-                (made, Node::File(Arc::default()))
+                (made, ModelInode::File(Arc::default()))
             }
             6..9 => {
                 let made = self.fs.make_folder(at, bytes, 0o755, OWNER);
-                (made, Node::Folder(Default::default()))
+                (made, ModelInode::Folder(Default::default()))
             }
             _ => {
                 let target = "t".repeat(self.random.random_range(1..4000));
                 let made = self.fs.make_link(at, bytes, target.as_bytes(), OWNER);
-                (made, Node::Link(target))
+                (made, ModelInode::Link(target))
             }
         };
         match made {
@@ -136,7 +138,7 @@ impl World {
     }
 
     fn link(&mut self) {
-        let named = |world: &World, id: Id| world.model.links(id) > 0;
+        let named = |world: &CrashTestState, id: ModelInodeId| world.model.links(id) > 0;
         let Some(id) = self.any(|_| true).filter(|id| named(self, *id)) else {
             return;
         };
@@ -171,8 +173,8 @@ impl World {
         let new_name = self.name();
         let exchange = self.random.random_bool(0.3);
         let how = match exchange {
-            true => RenameHow::Exchange,
-            false => RenameHow::Replace,
+            true => RenameMode::Exchange,
+            false => RenameMode::Replace,
         };
         let from = (Ino(parent), name.as_bytes());
         let done = self
@@ -184,8 +186,8 @@ impl World {
         assert_eq!(done, expected.map(|_| ()));
     }
 
-    fn file(&mut self) -> Option<Id> {
-        self.any(|node| matches!(node, Node::File(_)))
+    fn file(&mut self) -> Option<ModelInodeId> {
+        self.any(|node| matches!(node, ModelInode::File(_)))
     }
 
     fn range(&mut self) -> (u64, u64) {
@@ -240,12 +242,12 @@ impl World {
             len = SIZE_MAX;
         }
         let how = *[
-            AllocateHow::Grow,
-            AllocateHow::KeepSize,
-            AllocateHow::PunchHole,
-            AllocateHow::PunchHole,
-            AllocateHow::ZeroRange { grow: true },
-            AllocateHow::ZeroRange { grow: false },
+            FallocateMode::Grow,
+            FallocateMode::KeepSize,
+            FallocateMode::PunchHole,
+            FallocateMode::PunchHole,
+            FallocateMode::ZeroRange { grow: true },
+            FallocateMode::ZeroRange { grow: false },
         ]
         .choose(&mut self.random)
         .unwrap();
@@ -254,11 +256,14 @@ impl World {
         let end = (offset + len) as usize;
         if matches!(
             how,
-            AllocateHow::Grow | AllocateHow::ZeroRange { grow: true }
+            FallocateMode::Grow | FallocateMode::ZeroRange { grow: true }
         ) {
             file.resize(file.len().max(end), 0);
         }
-        if matches!(how, AllocateHow::PunchHole | AllocateHow::ZeroRange { .. }) {
+        if matches!(
+            how,
+            FallocateMode::PunchHole | FallocateMode::ZeroRange { .. }
+        ) {
             let to = end.min(file.len());
             let from = (offset as usize).min(to);
             file[from..to].fill(0);
@@ -272,7 +277,7 @@ impl World {
             Ok(found) => {
                 assert_eq!(self.model.folder(parent)[&name], found.ino.0);
                 match self.model.nodes[&found.ino.0] {
-                    Node::File(_) => self.open.push(found.ino.0),
+                    ModelInode::File(_) => self.open.push(found.ino.0),
                     _ => self.fs.forget(found.ino, 1),
                 }
             }
@@ -303,7 +308,7 @@ impl World {
 
     /// Simulates a full volume, on which an operation must fail and change nothing.
     fn refused(&mut self) {
-        let full = quorate_volume::PagesError::NoSpace("a test".to_owned());
+        let full = quorate_volume::PageIoError::NoSpace("a test".to_owned());
         self.pages.refuse(Some(full));
         let parent = self.folder();
         let name = self.name();
@@ -332,7 +337,7 @@ impl World {
 
     /// Simulates a crash at a random point. Returns the volume's surviving pages, and the model that the recovered file system must
     /// match.
-    fn crash(&mut self) -> (MemoryPages, Model) {
+    fn crash(&mut self) -> (MemoryPages, FileSystemModel) {
         let points = self.pages.crash_points(self.pages.synced());
         // Before the first write batch there is no file system.
         let points: Vec<usize> = points.into_iter().filter(|at| *at > 0).collect();
@@ -347,7 +352,7 @@ impl World {
 fn run(seed: u64) {
     println!("seed {seed}");
     let pages = MemoryPages::new(4096, 20_000);
-    let mut world = World::new(seed, pages, Model::new());
+    let mut world = CrashTestState::new(seed, pages, FileSystemModel::new());
     for incarnation in 0..INCARNATIONS as u64 {
         for _ in 0..OPERATIONS {
             world.step();
@@ -359,7 +364,7 @@ fn run(seed: u64) {
             model.assert_is(&fs);
         }
         let (pages, model) = world.crash();
-        world = World::new(seed + 1_000 * (incarnation + 1), pages, model);
+        world = CrashTestState::new(seed + 1_000 * (incarnation + 1), pages, model);
         world.model.assert_is(&world.fs);
     }
 }

@@ -11,7 +11,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::process::Command;
 
-use mounting::{Place, can_mount};
+use mounting::{TestMount, can_mount};
 use nix::fcntl::{FallocateFlags, fallocate};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -19,9 +19,9 @@ use rand_chacha::ChaCha8Rng;
 const SIZE_MAX: usize = 400_000;
 const OPERATIONS: usize = 3_000;
 
-struct World {
+struct RandomIoFixture {
     random: ChaCha8Rng,
-    place: Place,
+    place: TestMount,
     file: File,
     copy: Vec<u8>,
 }
@@ -32,7 +32,7 @@ fn open(path: &Path) -> File {
     options.open(path).unwrap()
 }
 
-impl World {
+impl RandomIoFixture {
     fn range(&mut self) -> (usize, usize) {
         let from = self.random.random_range(0..SIZE_MAX);
         let len = self.random.random_range(1..=60_000.min(SIZE_MAX - from));
@@ -123,9 +123,9 @@ fn one_file_holds_what_was_written_in_every_way() {
     let given = std::env::var("QUORATE_VOLUME_FS_SEED");
     let seed = given.map_or_else(|_| rand::rng().random(), |seed| seed.parse().unwrap());
     println!("seed {seed}");
-    let place = Place::empty();
+    let place = TestMount::empty();
     let file = open(&place.path().join("file"));
-    let mut world = World {
+    let mut world = RandomIoFixture {
         random: ChaCha8Rng::seed_from_u64(seed),
         place,
         file,
@@ -142,7 +142,7 @@ fn many_threads_leave_a_sound_file_system() {
     if !can_mount() {
         return;
     }
-    let mut place = Place::empty();
+    let mut place = TestMount::empty();
     let root = place.path();
     let workers: Vec<_> = (0..6u8)
         .map(|worker| {
@@ -214,7 +214,7 @@ fn mapped_memory_and_calls_see_the_same_bytes() {
         println!("left out: needs python3, since mapping is unsafe in Rust");
         return;
     }
-    let mut place = Place::empty();
+    let mut place = TestMount::empty();
     let path = place.path().join("file");
     let mut data = vec![0; 150_000];
     data[5000..5003].copy_from_slice(b"old");

@@ -10,7 +10,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 use std::sync::Arc;
 
-use mounting::{Place, can_mount, open_as_owner, unmount_when_idle};
+use mounting::{TestMount, can_mount, open_as_owner, unmount_when_idle};
 use nix::fcntl::{FallocateFlags, RenameFlags, fallocate, renameat2};
 use quorate_volume_fs::fuse::{MountError, MountOptions, mount};
 use quorate_volume_fs::testing::MemoryPages;
@@ -21,7 +21,7 @@ fn what_is_written_is_read_also_after_a_new_mount() {
     if !can_mount() {
         return;
     }
-    let mut place = Place::empty();
+    let mut place = TestMount::empty();
     let path = place.path().join("file");
     let data: Vec<u8> = (0..300_000u32).map(|n| (n % 251) as u8).collect();
     fs::write(&path, &data).unwrap();
@@ -39,7 +39,7 @@ fn renames_replace_exchange_and_refuse() {
     if !can_mount() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     let at = |name: &str| place.path().join(name);
     fs::write(at("a"), "a").unwrap();
     fs::write(at("b"), "b").unwrap();
@@ -72,7 +72,7 @@ fn a_file_without_a_name_lives_until_it_is_closed() {
     if !can_mount() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     let path = place.path().join("file");
     let mut file = File::options()
         .create(true)
@@ -99,7 +99,7 @@ fn links_count_and_symbolic_links_are_followed() {
     if !can_mount() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     let at = |name: &str| place.path().join(name);
     fs::write(at("a"), "x").unwrap();
     fs::hard_link(at("a"), at("b")).unwrap();
@@ -122,7 +122,7 @@ fn names_may_be_long_but_not_too_long() {
     if !can_mount() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     let long = place.path().join("n".repeat(255));
     fs::write(&long, "x").unwrap();
     assert_eq!(fs::read_to_string(&long).unwrap(), "x");
@@ -138,7 +138,7 @@ fn holes_read_as_zeros_and_take_no_space() {
     if !can_mount() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     let path = place.path().join("file");
     let file = File::options()
         .create_new(true)
@@ -174,7 +174,7 @@ fn zeros_written_ahead_are_not_sent_to_the_volume() {
     if !can_mount() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     let mut file = File::create(place.path().join("segment")).unwrap();
     let before = place.pages.bytes_written();
     for _ in 0..256 {
@@ -191,7 +191,7 @@ fn the_kernel_checks_permissions_and_owners() {
     if !can_mount() || !nix::unistd::geteuid().is_root() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     let path = place.path().join("file");
     fs::set_permissions(place.folder(), fs::Permissions::from_mode(0o755)).unwrap();
     fs::write(&path, "secret").unwrap();
@@ -213,7 +213,7 @@ fn a_large_folder_is_listed_while_it_is_emptied() {
     if !can_mount() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     let folder = place.path().join("many");
     fs::create_dir(&folder).unwrap();
     for n in 0..2_000 {
@@ -232,7 +232,7 @@ fn direct_and_appending_writes_are_seen_by_all() {
         return;
     }
     use std::os::unix::fs::OpenOptionsExt;
-    let place = Place::empty();
+    let place = TestMount::empty();
     let path = place.path().join("file");
     fs::write(&path, [1; 16_384]).unwrap();
     let direct = OpenOptions::new()
@@ -263,7 +263,7 @@ fn times_are_kept() {
     if !can_mount() {
         return;
     }
-    let mut place = Place::empty();
+    let mut place = TestMount::empty();
     let path = place.path().join("file");
     let file = File::create(&path).unwrap();
     let time = std::time::UNIX_EPOCH + std::time::Duration::new(1_000_000_000, 123_456_789);
@@ -287,7 +287,7 @@ fn a_dead_mount_is_replaced() {
     if !nix::unistd::geteuid().is_root() {
         return println!("left out: only root can mount the files that abort a FUSE connection");
     }
-    let mut place = Place::empty();
+    let mut place = TestMount::empty();
     fs::write(place.path().join("file"), "x").unwrap();
     place.file_system().sync_all().unwrap();
     abort_connection(&place.path());
@@ -305,14 +305,16 @@ fn after_another_writer_took_over_every_write_fails() {
     if !can_mount() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     let reported = std::sync::Arc::new(std::sync::atomic::AtomicU32::new(0));
     let counter = reported.clone();
     place.file_system().on_failure(move |_| {
         counter.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
     });
     let file = File::create(place.path().join("file")).unwrap();
-    place.pages.refuse(Some(quorate_volume::PagesError::Fenced));
+    place
+        .pages
+        .refuse(Some(quorate_volume::PageIoError::Fenced));
     for _ in 0..2 {
         let failed = file.write_at(b"x", 0).unwrap_err();
         assert_eq!(failed.raw_os_error(), Some(nix::errno::Errno::EIO as i32));
@@ -331,16 +333,18 @@ fn a_full_volume_refuses_and_goes_on() {
     if !can_mount() {
         return;
     }
-    let place = Place::new(quorate_volume_fs::testing::MemoryPages::new(4096, 200));
+    let place = TestMount::new(quorate_volume_fs::testing::MemoryPages::new(4096, 200));
     let path = place.path().join("file");
     let full = fs::write(&path, vec![1; 4096 * 300]).unwrap_err();
     assert_eq!(full.raw_os_error(), Some(nix::errno::Errno::ENOSPC as i32));
     fs::remove_file(&path).unwrap();
     wait_for(|| place.file_system().statistics().pages_used < 20);
     fs::write(&path, vec![1; 4096 * 150]).unwrap();
-    place.pages.refuse(Some(quorate_volume::PagesError::NoSpace(
-        "segments".to_owned(),
-    )));
+    place
+        .pages
+        .refuse(Some(quorate_volume::PageIoError::NoSpace(
+            "segments".to_owned(),
+        )));
     let full = fs::write(place.path().join("other"), "x").unwrap_err();
     assert_eq!(full.raw_os_error(), Some(nix::errno::Errno::ENOSPC as i32));
     place.pages.refuse(None);
@@ -354,7 +358,7 @@ fn a_write_that_asks_for_it_is_synced() {
     if !can_mount() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     let mut options = OpenOptions::new();
     options.write(true).create(true);
     options.custom_flags(nix::fcntl::OFlag::O_DSYNC.bits());
@@ -374,7 +378,7 @@ fn a_folder_is_synced_with_its_names() {
     if !can_mount() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     fs::write(place.path().join("a"), "x").unwrap();
     fs::rename(place.path().join("a"), place.path().join("b")).unwrap();
     let renamed = place.pages.units();
@@ -388,7 +392,7 @@ fn a_reader_changes_its_overlay_and_not_the_volume() {
     if !can_mount() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     fs::write(place.path().join("file"), [1; 100_000]).unwrap();
     place.file_system().sync_all().unwrap();
     let folder = tempfile::Builder::new()

@@ -6,20 +6,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_volume::{Pages, PagesError};
+use quorate_volume::{PageDevice, PageIoError};
 use quorate_volume_fs::testing::MemoryPages;
 use quorate_volume_fs::{
-    FileKind, FileSystem, FollowError, Follower, Ino, Overlay, Owner, SetAttributes, Sharing,
+    FileOwner, FileSharingRules, FileSystem, Ino, Overlay, ReaderFileSystem, SetAttributes,
+    SharedFileKind, SnapshotSwitchError,
 };
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 const PAGE: usize = 4096;
-const SHARING: Sharing = Sharing {
+const SHARING: FileSharingRules = FileSharingRules {
     kind_of: |path| match path {
-        "log" | "log2" => Some(FileKind::Log),
-        "table" | "index" => Some(FileKind::Versioned),
-        "map" => Some(FileKind::Plain),
+        "log" | "log2" => Some(SharedFileKind::Log),
+        "table" | "index" => Some(SharedFileKind::Versioned),
+        "map" => Some(SharedFileKind::Plain),
         _ => None,
     },
     version_of: |page| Some(u64::from(page[0])).filter(|version| *version > 0),
@@ -27,15 +28,15 @@ const SHARING: Sharing = Sharing {
     checkpoint_bytes: 0..1,
 };
 
-struct Pair {
+struct WriterReaderPair {
     volume: Arc<MemoryPages>,
     writer: FileSystem,
     overlay: Arc<Overlay>,
-    reader: Follower,
+    reader: ReaderFileSystem,
 }
 
-impl Pair {
-    fn new() -> Pair {
+impl WriterReaderPair {
+    fn new() -> WriterReaderPair {
         let volume = Arc::new(MemoryPages::new(PAGE, 100_000));
         let writer = FileSystem::open_or_format(volume.clone()).unwrap();
         for name in ["control", "log", "table", "private"] {
@@ -44,8 +45,8 @@ impl Pair {
         let view = volume.after(volume.units());
         let file = tempfile::NamedTempFile::new().unwrap();
         let overlay = Arc::new(Overlay::new(Arc::new(view), file.path()).unwrap());
-        let reader = Follower::open(overlay.clone(), SHARING).unwrap();
-        Pair {
+        let reader = ReaderFileSystem::open(overlay.clone(), SHARING).unwrap();
+        WriterReaderPair {
             volume,
             writer,
             overlay,
@@ -68,7 +69,8 @@ impl Pair {
     }
 
     fn seal(&self) -> FileSystem {
-        let sealed = FileSystem::open_read_only(self.volume.clone() as Arc<dyn Pages>).unwrap();
+        let sealed =
+            FileSystem::open_read_only(self.volume.clone() as Arc<dyn PageDevice>).unwrap();
         self.reader.inherit_log(&sealed).unwrap();
         sealed
     }
@@ -82,7 +84,7 @@ fn file(files: &FileSystem, name: &str) -> Ino {
                 name.as_bytes(),
                 0o600,
                 0,
-                Owner { uid: 1, gid: 1 },
+                FileOwner { uid: 1, gid: 1 },
             )
             .unwrap();
         files.forget(made.ino, 1);
@@ -120,7 +122,7 @@ fn versions(files: &FileSystem) -> BTreeMap<String, Vec<u8>> {
 
 /// Makes the same few random changes to the writer's and the reader's files. Blocks' version numbers may repeat, as in a recreated
 /// file.
-fn change_both(pair: &Pair, rng: &mut ChaCha8Rng) {
+fn change_both(pair: &WriterReaderPair, rng: &mut ChaCha8Rng) {
     for _ in 0..rng.random_range(0..25) {
         let name = ["table", "index", "map", "private"][rng.random_range(0..4)];
         let what = rng.random_range(0..12);
@@ -148,7 +150,7 @@ fn change_both(pair: &Pair, rng: &mut ChaCha8Rng) {
 #[test]
 fn files_stay_equal_through_moves_a_handover_and_a_crash_at_any_point_of_it() {
     for seed in 0..60 {
-        let pair = Pair::new();
+        let pair = WriterReaderPair::new();
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         for _ in 0..rng.random_range(0..8) {
             change_both(&pair, &mut rng);
@@ -182,7 +184,7 @@ fn files_stay_equal_through_moves_a_handover_and_a_crash_at_any_point_of_it() {
 
 #[test]
 fn own_pages_go_once_the_writer_has_written_them_too() {
-    let pair = Pair::new();
+    let pair = WriterReaderPair::new();
     let fill = |files, version| (0..50).for_each(|block| put(files, "table", block, version));
     fill(&pair.writer, 1);
     fill(pair.reader.files(), 2);
@@ -204,7 +206,7 @@ fn own_pages_go_once_the_writer_has_written_them_too() {
 
 #[test]
 fn log_that_the_writer_removed_stays_with_the_reader() {
-    let pair = Pair::new();
+    let pair = WriterReaderPair::new();
     pair.writer.unlink(Ino::ROOT, b"log").unwrap();
     pair.move_on();
     pair.reader.hand_over(&pair.seal()).unwrap();
@@ -213,7 +215,7 @@ fn log_that_the_writer_removed_stays_with_the_reader() {
 
 #[test]
 fn a_checkpoint_reaches_the_volume_only_with_all_of_the_readers_pages() {
-    let pair = Pair::new();
+    let pair = WriterReaderPair::new();
     for block in 0..100 {
         put(&pair.writer, "table", block, 1);
         put(pair.reader.files(), "table", block, 2);
@@ -235,16 +237,16 @@ fn a_checkpoint_reaches_the_volume_only_with_all_of_the_readers_pages() {
 
 #[test]
 fn a_refused_handover_changes_neither_side() {
-    let pair = Pair::new();
+    let pair = WriterReaderPair::new();
     put(pair.reader.files(), "private", 0, 2);
     let sealed = pair.seal();
     let units = pair.volume.units();
     assert_eq!(
         pair.reader.move_onto(&pair.view(), pair.reader.stamp()),
-        Err(FollowError::HandingOver)
+        Err(SnapshotSwitchError::HandingOver)
     );
     pair.volume
-        .refuse(Some(PagesError::NoSpace(String::from("full"))));
+        .refuse(Some(PageIoError::NoSpace(String::from("full"))));
     pair.reader.hand_over(&sealed).unwrap_err();
     assert_eq!(pair.volume.units(), units);
     assert_eq!(versions(pair.reader.files())["private"], [2]);

@@ -10,15 +10,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use mounting::{Place, can_mount};
-use quorate_volume::{Pages, Point};
+use mounting::{TestMount, can_mount};
+use quorate_volume::{ConsistencyPointFlag, PageDevice};
 use quorate_volume_fs::testing::MemoryPages;
-use quorate_volume_fs::{FileSystem, Ino, Owner};
+use quorate_volume_fs::{FileOwner, FileSystem, Ino};
 
 const PAGE: u64 = 8192;
-const OWNER: Owner = Owner { uid: 0, gid: 0 };
+const OWNER: FileOwner = FileOwner { uid: 0, gid: 0 };
 
-struct World {
+struct SplitWriteFixture {
     pages: Arc<MemoryPages>,
     fs: Arc<FileSystem>,
     file: Ino,
@@ -26,13 +26,13 @@ struct World {
     from: usize,
 }
 
-fn world() -> World {
+fn world() -> SplitWriteFixture {
     let pages = Arc::new(MemoryPages::new(8192, 10_000));
-    let fs = FileSystem::open_or_format(pages.clone() as Arc<dyn Pages>).unwrap();
+    let fs = FileSystem::open_or_format(pages.clone() as Arc<dyn PageDevice>).unwrap();
     let make = |name: &[u8]| fs.make(Ino::ROOT, name, 0o100_600, 0, OWNER).unwrap().ino;
     let file = make(b"file");
     let other = make(b"other");
-    World {
+    SplitWriteFixture {
         from: pages.units(),
         pages,
         fs: Arc::new(fs),
@@ -41,18 +41,18 @@ fn world() -> World {
     }
 }
 
-impl World {
+impl SplitWriteFixture {
     fn write(&self, ino: Ino, offset: u64, len: usize, thread: u32) {
         let data = Bytes::from(vec![7; len]);
         self.fs.write(ino, offset, &data, Some(thread)).unwrap();
     }
 
-    fn points(&self) -> Vec<Point> {
+    fn points(&self) -> Vec<ConsistencyPointFlag> {
         let units = self.pages.units_from(self.from);
         units.into_iter().map(|(_, point)| point).collect()
     }
 
-    fn wait_for_points(&self, expected: &[Point]) {
+    fn wait_for_points(&self, expected: &[ConsistencyPointFlag]) {
         let deadline = Instant::now() + Duration::from_secs(20);
         while self.points() != expected {
             assert!(Instant::now() < deadline, "{:?}", self.points());
@@ -61,7 +61,7 @@ impl World {
     }
 }
 
-use Point::{Consistent, Inside};
+use ConsistencyPointFlag::{Consistent, Inside};
 
 #[test]
 fn no_point_lies_between_half_a_page_and_its_rest() {
@@ -175,7 +175,7 @@ fn through_the_kernel_half_a_page_waits_for_the_next_call_of_its_thread() {
     if !can_mount() {
         return;
     }
-    let place = Place::empty();
+    let place = TestMount::empty();
     let file = File::create(place.path().join("file")).unwrap();
     let from = place.pages.units();
     file.write_all_at(&[1; 4096], 0).unwrap();

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use mounting::{Place, can_mount};
+use mounting::{TestMount, can_mount};
 use quorate_volume_fs::testing::MemoryPages;
 use rand::RngExt;
 
@@ -56,20 +56,20 @@ fn number(name: &str, otherwise: u64) -> u64 {
 
 /// MySQL or MariaDB, with its flavour-specific commands.
 #[derive(Clone, Copy)]
-struct Program {
+struct MysqlProgram {
     server: &'static str,
     client: &'static str,
     options: &'static [&'static str],
     own_tables: &'static str,
 }
 
-const MARIADB: Program = Program {
+const MARIADB: MysqlProgram = MysqlProgram {
     server: "mariadbd",
     client: "mariadb",
     options: &["--innodb-log-file-size=8M"],
     own_tables: "mysql.global_priv, mysql.proc",
 };
-const MYSQL: Program = Program {
+const MYSQL: MysqlProgram = MysqlProgram {
     server: "mysqld",
     client: "mysql",
     options: &[
@@ -82,8 +82,8 @@ const MYSQL: Program = Program {
 };
 
 /// The installed servers, of MySQL and MariaDB.
-fn installed() -> Vec<Program> {
-    let is_there = |program: &Program| {
+fn installed() -> Vec<MysqlProgram> {
+    let is_there = |program: &MysqlProgram| {
         let version = command(program.server).arg("--version").output().unwrap();
         let is_mariadb = String::from_utf8_lossy(&version.stdout).contains("MariaDB");
         let found = version.status.success() && is_mariadb == (program.server == MARIADB.server);
@@ -126,14 +126,14 @@ fn private_folder(path: PathBuf) -> PathBuf {
     path
 }
 
-struct Engine {
-    program: Program,
+struct TestMysqlServer {
+    program: MysqlProgram,
     process: Child,
     socket: PathBuf,
 }
 
-impl Engine {
-    fn start(program: Program, place: &Place) -> Engine {
+impl TestMysqlServer {
+    fn start(program: MysqlProgram, place: &TestMount) -> TestMysqlServer {
         let own = private_folder(place.folder().join("own"));
         let socket = own.join("socket");
         let log = own.join("log");
@@ -165,7 +165,7 @@ impl Engine {
             .stdout(Stdio::null())
             .stdin(Stdio::null());
         let process = server.spawn().unwrap();
-        let mut engine = Engine {
+        let mut engine = TestMysqlServer {
             program,
             process,
             socket,
@@ -215,7 +215,7 @@ impl Engine {
     }
 }
 
-impl Drop for Engine {
+impl Drop for TestMysqlServer {
     fn drop(&mut self) {
         // The server has exited already, unless a test has failed.
         let _ = self.process.kill();
@@ -223,7 +223,7 @@ impl Drop for Engine {
     }
 }
 
-fn install(program: Program, place: &Place) {
+fn install(program: MysqlProgram, place: &TestMount) {
     fs::set_permissions(place.folder(), fs::Permissions::from_mode(0o755)).unwrap();
     let data = private_folder(place.path().join("data"));
     // Give each server a private temporary folder: a starting server deletes others' files in a shared one.
@@ -247,7 +247,7 @@ fn install(program: Program, place: &Place) {
 
 /// Asserts that every table is intact. Right after a crash, on any file system, `CHECK TABLE` warns of records of an index that
 /// are marked as deleted and not purged yet: it is repeated until there are none.
-fn check(engine: &Engine) {
+fn check(engine: &TestMysqlServer) {
     let deadline = Instant::now() + Duration::from_secs(60);
     loop {
         let own = engine.program.own_tables;
@@ -277,16 +277,16 @@ fn it_recovers_from_crashes_without_a_second_copy_of_pages() {
     }
 }
 
-fn crash_under_load(program: Program) {
+fn crash_under_load(program: MysqlProgram) {
     let seconds = number("QUORATE_VOLUME_FS_SECONDS", 2);
-    let mut place = Place::new(MemoryPages::new(PAGE_BYTES, 1 << 20));
+    let mut place = TestMount::new(MemoryPages::new(PAGE_BYTES, 1 << 20));
     install(program, &place);
-    let engine = Engine::start(program, &place);
+    let engine = TestMysqlServer::start(program, &place);
     engine.sql(SCHEMA);
     engine.kill();
     for round in 0..number("QUORATE_VOLUME_FS_ROUNDS", 2) {
-        let engine = Engine::start(program, &place);
-        let count = |engine: &Engine| {
+        let engine = TestMysqlServer::start(program, &place);
+        let count = |engine: &TestMysqlServer| {
             engine
                 .sql("select count(*) from moves")
                 .parse::<u64>()
@@ -313,9 +313,9 @@ fn crash_under_load(program: Program) {
         );
         let left = place.pages.after(at);
         place.unmount();
-        place = Place::new(left);
+        place = TestMount::new(left);
         fs::set_permissions(place.folder(), fs::Permissions::from_mode(0o755)).unwrap();
-        let engine = Engine::start(program, &place);
+        let engine = TestMysqlServer::start(program, &place);
         check(&engine);
         assert!(count(&engine) >= acknowledged);
         engine.kill();
@@ -331,22 +331,22 @@ fn a_commit_survives_a_crash_right_after_it() {
     }
 }
 
-fn crash_after_commits(program: Program) {
-    let mut place = Place::new(MemoryPages::new(PAGE_BYTES, 1 << 20));
+fn crash_after_commits(program: MysqlProgram) {
+    let mut place = TestMount::new(MemoryPages::new(PAGE_BYTES, 1 << 20));
     install(program, &place);
-    let engine = Engine::start(program, &place);
+    let engine = TestMysqlServer::start(program, &place);
     engine.sql("create table kept (n int primary key)");
     engine.kill();
     for n in 0..number("QUORATE_VOLUME_FS_ROUNDS", 2) {
-        let engine = Engine::start(program, &place);
+        let engine = TestMysqlServer::start(program, &place);
         engine.sql(&format!("insert into kept values ({n})"));
         let synced = place.pages.synced();
         engine.kill();
         let left = place.pages.after(place.pages.crash_points(synced)[0]);
         place.unmount();
-        place = Place::new(left);
+        place = TestMount::new(left);
         fs::set_permissions(place.folder(), fs::Permissions::from_mode(0o755)).unwrap();
-        let engine = Engine::start(program, &place);
+        let engine = TestMysqlServer::start(program, &place);
         assert_eq!(engine.sql("select max(n) from kept"), n.to_string());
         engine.kill();
     }

@@ -12,8 +12,8 @@ use std::fs;
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::PathBuf;
 
-use engine::{Engine, USER, init, is_installed, run};
-use mounting::{Place, can_mount};
+use engine::{TestPostgres, USER, init, is_installed, run};
+use mounting::{TestMount, can_mount};
 use quorate_volume_fs::testing::MemoryPages;
 use rand::RngExt;
 
@@ -23,7 +23,7 @@ fn number(name: &str, otherwise: u64) -> u64 {
 }
 
 /// A data folder on the mount that PostgreSQL's user may use.
-fn data_folder(place: &Place) -> PathBuf {
+fn data_folder(place: &TestMount) -> PathBuf {
     fs::set_permissions(place.folder(), fs::Permissions::from_mode(0o755)).unwrap();
     let data = place.path().join("data");
     if !data.exists() {
@@ -34,7 +34,7 @@ fn data_folder(place: &Place) -> PathBuf {
     data
 }
 
-fn check(engine: &Engine) {
+fn check(engine: &TestPostgres) {
     engine.sql("create extension if not exists amcheck");
     run(engine
         .client("pg_amcheck")
@@ -51,17 +51,17 @@ fn check(engine: &Engine) {
 /// Repeatedly runs pgbench for a while, and then simulates a crash at a random point of the volume's log.
 fn crashes(page_bytes: usize, settings: &[&str]) {
     let seconds = number("QUORATE_VOLUME_FS_SECONDS", 2).to_string();
-    let mut place = Place::new(MemoryPages::new(page_bytes, 1 << 20));
+    let mut place = TestMount::new(MemoryPages::new(page_bytes, 1 << 20));
     let data = data_folder(&place);
     init(&data);
-    let engine = Engine::start(&data, place.folder(), settings);
+    let engine = TestPostgres::start(&data, place.folder(), settings);
     run(engine.client("pgbench").args(["-i", "-s", "5", "-q"]));
     engine.sql("update pgbench_history set delta = delta");
     engine.stop();
     place.file_system().sync_all().unwrap();
     for round in 0..number("QUORATE_VOLUME_FS_ROUNDS", 2) {
         let data = data_folder(&place);
-        let engine = Engine::start(&data, place.folder(), settings);
+        let engine = TestPostgres::start(&data, place.folder(), settings);
         let acknowledged = engine.sql("select count(*) from pgbench_history");
         // The simulated crash may cut the volume's log at any point from this sync on.
         let synced = place.pages.synced();
@@ -75,11 +75,11 @@ fn crashes(page_bytes: usize, settings: &[&str]) {
         println!("round {round}: {at} of {} units", place.pages.units());
         let left = place.pages.after(at);
         place.unmount();
-        place = Place::new(left);
+        place = TestMount::new(left);
         let data = data_folder(&place);
         // Remove the stale PID file, whose PID may belong to another process by now.
         let _ = fs::remove_file(data.join("postmaster.pid"));
-        let engine = Engine::start(&data, place.folder(), settings);
+        let engine = TestPostgres::start(&data, place.folder(), settings);
         check(&engine);
         let kept = engine.sql("select count(*) from pgbench_history");
         let count = |text: &str| text.parse::<u64>().unwrap();

@@ -7,9 +7,10 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use quorate_volume::protocol::{
-    Change, GroupIndex, Lsn, PageId, Record, RecordHeader, SegmentId, Span, VolumeEpoch, VolumeId,
+    ChangedByteRange, GroupIndex, Lsn, PageChange, PageId, RecordHeader, RedoRecord, SegmentId,
+    VolumeEpoch, VolumeId,
 };
-use quorate_volume::store::{Entry, Options, SegmentStore};
+use quorate_volume::store::{SegmentStore, SegmentStoreOptions, StoreLogEntry};
 
 const SECONDS: u64 = 3;
 const RECORD_BYTES: usize = 500;
@@ -18,11 +19,11 @@ const RECORD_BYTES: usize = 500;
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let folder = std::env::args().nth(1).map(PathBuf::from);
     let folder = folder.ok_or("a folder is wanted")?;
-    let (store, _) = SegmentStore::open(&folder, Options::default())?;
+    let (store, _) = SegmentStore::open(&folder, SegmentStoreOptions::default())?;
     let runtime = tokio::runtime::Builder::new_multi_thread().build()?;
     for (run, tasks) in [1_u32, 8, 64].into_iter().enumerate() {
         let copies = (0..tasks).map(|task| segment(u32::try_from(run).unwrap_or(0), task));
-        let creates = copies.clone().map(|segment| Entry::Create {
+        let creates = copies.clone().map(|segment| StoreLogEntry::Create {
             segment,
             page_bytes: 16_384,
         });
@@ -55,16 +56,16 @@ async fn append_and_wait(
             epoch: VolumeEpoch(1),
             consistency_point: true,
         };
-        let record = Record {
+        let record = RedoRecord {
             header,
             page: PageId(lsn % 1_000),
-            change: Change::Spans(vec![Span {
+            change: PageChange::Spans(vec![ChangedByteRange {
                 offset: 0,
                 bytes: bytes.clone(),
             }]),
         };
         let segment = segment.clone();
-        let position = store.append(vec![Entry::Record { segment, record }])?;
+        let position = store.append(vec![StoreLogEntry::Record { segment, record }])?;
         store.synced(position).await?;
     }
     Ok(lsn)

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::NodeId;
 
-use crate::protocol::{GroupIndex, GroupSizes, Membership, VolumeId};
+use crate::protocol::{GroupIndex, GroupMembership, GroupSizes, VolumeId};
 
 /// Volume format version 2, which adds compressed log records and larger protection groups.
 pub const FORMAT_2: u32 = 2;
@@ -16,7 +16,7 @@ pub const VOLUME_FORMAT: u32 = FORMAT_2;
 
 /// A volume's page size and protection groups, and the nodes that hold its segments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Layout {
+pub struct VolumeLayout {
     /// The id of the volume that this layout describes.
     pub volume: VolumeId,
     /// The volume's page size, in bytes.
@@ -35,21 +35,21 @@ pub struct Layout {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupLayout {
     /// The copies that count towards the group's quorums.
-    pub membership: Membership,
+    pub membership: GroupMembership,
     /// The node that holds each copy.
-    pub places: BTreeMap<u32, Place>,
+    pub places: BTreeMap<u32, SegmentLocation>,
 }
 
 /// A node that holds a segment, and its RPC address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Place {
+pub struct SegmentLocation {
     /// The id of the node that holds the segment.
     pub node: NodeId,
     /// The node's address for internal RPCs.
     pub address: SocketAddr,
 }
 
-impl Layout {
+impl VolumeLayout {
     /// The sizes of the protection groups, which map each page to its group.
     #[must_use]
     pub fn sizes(&self) -> GroupSizes {
@@ -67,7 +67,7 @@ impl Layout {
 
     /// Each protection group's set of copies that count towards quorums.
     #[must_use]
-    pub fn memberships(&self) -> BTreeMap<GroupIndex, Membership> {
+    pub fn memberships(&self) -> BTreeMap<GroupIndex, GroupMembership> {
         let groups = self.groups.iter();
         groups
             .map(|(index, group)| (*index, group.membership.clone()))
@@ -76,7 +76,7 @@ impl Layout {
 
     /// The node and address of one copy of a protection group.
     #[must_use]
-    pub fn place(&self, group: GroupIndex, copy: u32) -> Option<&Place> {
+    pub fn place(&self, group: GroupIndex, copy: u32) -> Option<&SegmentLocation> {
         self.groups.get(&group)?.places.get(&copy)
     }
 }
@@ -84,8 +84,8 @@ impl Layout {
 impl GroupLayout {
     /// The protection group's copy numbers by node, so that one RPC can serve all copies on a node.
     #[must_use]
-    pub fn by_node(&self) -> BTreeMap<Place, Vec<u32>> {
-        let mut nodes: BTreeMap<Place, Vec<u32>> = BTreeMap::new();
+    pub fn by_node(&self) -> BTreeMap<SegmentLocation, Vec<u32>> {
+        let mut nodes: BTreeMap<SegmentLocation, Vec<u32>> = BTreeMap::new();
         for (copy, place) in &self.places {
             nodes.entry(place.clone()).or_default().push(*copy);
         }

@@ -5,26 +5,26 @@
 //!
 //! Must not know PostgreSQL, MariaDB, or what a file is.
 
-mod ahead;
-mod cache;
-mod calls;
-mod finder;
+mod durable_lsn_finder;
+mod hedged_reads;
 mod host;
 pub mod image;
 mod layout;
-mod listing;
+mod page_cache;
+mod page_listing;
 mod pages;
 pub mod protocol;
-mod reading;
+mod quorum_survey;
+mod read_ahead;
+mod read_view;
 pub mod redo;
+mod segment_rpc;
 pub mod store;
-mod survey;
-mod view;
 mod writer;
 
-pub use calls::{ListedPages, SegmentError, SegmentStatus};
-pub use host::{Fork, HostError, SegmentHost, SegmentInit};
-pub use layout::{FORMAT_2, GroupLayout, Layout, Place, VOLUME_FORMAT};
-pub use pages::{Content, PageWrite, Pages, PagesError, Point};
-pub use view::VolumeView;
-pub use writer::{CopyStatus, GroupStatus, OpenError, OpenOptions, Volume, VolumeStatus};
+pub use host::{CloneOrigin, SegmentHost, SegmentHostError, SegmentInit};
+pub use layout::{FORMAT_2, GroupLayout, SegmentLocation, VOLUME_FORMAT, VolumeLayout};
+pub use pages::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent};
+pub use read_view::VolumeView;
+pub use segment_rpc::{PageIdBatch, SegmentError, SegmentStatus};
+pub use writer::{GroupStatus, OpenError, OpenOptions, SegmentCopyStatus, Volume, VolumeStatus};

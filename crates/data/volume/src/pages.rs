@@ -12,7 +12,7 @@ use crate::protocol::{Lsn, PageId};
 
 /// An Aurora volume as a file system sees it: pages whose writes go through one ordered log. Calls block, and may come from many
 /// threads.
-pub trait Pages: Send + Sync + 'static {
+pub trait PageDevice: Send + Sync + 'static {
     /// The volume's page size in bytes: a power of two from 4,096 to 65,536.
     fn page_bytes(&self) -> usize;
 
@@ -23,13 +23,13 @@ pub trait Pages: Send + Sync + 'static {
     ///
     /// # Errors
     /// When the page cannot be read.
-    fn read(&self, page: PageId) -> Result<Bytes, PagesError>;
+    fn read(&self, page: PageId) -> Result<Bytes, PageIoError>;
 
     /// Reads several pages, and returns them in request order. An implementation may read them concurrently.
     ///
     /// # Errors
     /// When a page cannot be read.
-    fn read_many(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
+    fn read_many(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PageIoError> {
         pages.iter().map(|page| self.read(*page)).collect()
     }
 
@@ -37,7 +37,7 @@ pub trait Pages: Send + Sync + 'static {
     ///
     /// # Errors
     /// When a page cannot be read.
-    fn prefetch(&self, _pages: &[PageId]) -> Result<(), PagesError> {
+    fn prefetch(&self, _pages: &[PageId]) -> Result<(), PageIoError> {
         Ok(())
     }
 
@@ -46,14 +46,18 @@ pub trait Pages: Send + Sync + 'static {
     ///
     /// # Errors
     /// When the volume cannot be written any more.
-    fn write(&self, writes: Vec<PageWrite>, point: Point) -> Result<Lsn, PagesError>;
+    fn write(
+        &self,
+        writes: Vec<PageWrite>,
+        point: ConsistencyPointFlag,
+    ) -> Result<Lsn, PageIoError>;
 
     /// Waits until everything up to `lsn` survives any failure that the volume survives. There must be a consistency point
     /// at `lsn` or, soon, above it: without one this waits for it.
     ///
     /// # Errors
     /// When durability can no longer be achieved: what was written after the last `sync` may be lost.
-    fn sync(&self, lsn: Lsn) -> Result<(), PagesError>;
+    fn sync(&self, lsn: Lsn) -> Result<(), PageIoError>;
 }
 
 /// A write to one page of a volume.
@@ -62,12 +66,12 @@ pub struct PageWrite {
     /// The page to write.
     pub page: PageId,
     /// The change to the page.
-    pub content: Content,
+    pub content: PageWriteContent,
 }
 
 /// A change to a page's content.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Content {
+pub enum PageWriteContent {
     /// Overwrites the page's bytes at `offset`, and leaves the rest unchanged.
     Bytes {
         /// The byte offset in the page. The data must end within the page.
@@ -81,7 +85,7 @@ pub enum Content {
 
 /// Whether an atomic batch of writes ends at a consistency point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Point {
+pub enum ConsistencyPointFlag {
     /// The batch of writes ends at a consistency point, so crash recovery may end after it.
     Consistent,
     /// Not a consistency point, as after half of a database page: recovery must not end here.
@@ -90,7 +94,7 @@ pub enum Point {
 
 /// Why pages cannot be read or written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum PagesError {
+pub enum PageIoError {
     /// Another writer has taken the volume over: nothing that was not synced will survive.
     #[error("the volume has another writer")]
     Fenced,

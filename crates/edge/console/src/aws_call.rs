@@ -7,15 +7,15 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use quorate_base::{AccountId, RegionName};
-use quorate_wire::service::Call;
+use quorate_wire::service::VerifiedCall;
 
-use crate::console::KeyName;
-use crate::refusal::Refusal;
+use crate::console::AccessKeyRef;
+use crate::error::ConsoleError;
 
 /// The services that the console offers.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum Api {
+enum OfferedService {
     Rds,
     ElastiCache,
     DynamoDb,
@@ -36,7 +36,7 @@ enum Api {
 #[serde(deny_unknown_fields)]
 pub(crate) struct AwsCall {
     region: RegionName,
-    service: Api,
+    service: OfferedService,
     action: String,
     parameters: Value,
 }
@@ -44,29 +44,29 @@ pub(crate) struct AwsCall {
 impl AwsCall {
     pub(crate) fn signing_name(&self) -> &'static str {
         match self.service {
-            Api::Rds => "rds",
-            Api::ElastiCache => "elasticache",
-            Api::DynamoDb => "dynamodb",
-            Api::CloudTrail => "cloudtrail",
-            Api::CloudWatch => "monitoring",
-            Api::Iam => "iam",
-            Api::Pi => "pi",
-            Api::PiSessions => "pi-sessions",
-            Api::RdsData => "rds-data",
-            Api::Sql => "sql",
-            Api::SecretsManager => "secretsmanager",
+            OfferedService::Rds => "rds",
+            OfferedService::ElastiCache => "elasticache",
+            OfferedService::DynamoDb => "dynamodb",
+            OfferedService::CloudTrail => "cloudtrail",
+            OfferedService::CloudWatch => "monitoring",
+            OfferedService::Iam => "iam",
+            OfferedService::Pi => "pi",
+            OfferedService::PiSessions => "pi-sessions",
+            OfferedService::RdsData => "rds-data",
+            OfferedService::Sql => "sql",
+            OfferedService::SecretsManager => "secretsmanager",
         }
     }
 
     /// Builds the request that the gateway would pass to the service, had this access key signed it.
     pub(crate) fn signed_by(
         self,
-        (access_key, token): KeyName,
+        (access_key, token): AccessKeyRef,
         account: AccountId,
-    ) -> Result<Call, Refusal> {
+    ) -> Result<VerifiedCall, ConsoleError> {
         let header_of = |text: String| {
             HeaderValue::try_from(text)
-                .map_err(|_| Refusal::Unreadable("the action is no name".into()))
+                .map_err(|_| ConsoleError::Unreadable("the action is no name".into()))
         };
         let mut headers = HeaderMap::new();
         let mut target = String::from("/");
@@ -78,24 +78,26 @@ impl AwsCall {
                 "x-amz-target",
                 header_of(format!("{prefix}.{}", self.action))?,
             );
-            Ok::<_, Refusal>(("application/x-amz-json-1.0", self.parameters.to_string()))
+            Ok::<_, ConsoleError>(("application/x-amz-json-1.0", self.parameters.to_string()))
         };
         let (content_type, body) = match self.service {
-            Api::Rds => self.form("2014-10-31")?,
-            Api::ElastiCache => self.form("2015-02-02")?,
-            Api::Iam => self.form("2010-05-08")?,
-            Api::DynamoDb => json("DynamoDB_20120810")?,
-            Api::CloudTrail => json("CloudTrail_20131101")?,
-            Api::CloudWatch => json("GraniteServiceVersion20100801")?,
-            Api::Pi | Api::PiSessions => json("PerformanceInsightsv20180227")?,
-            Api::SecretsManager => json("secretsmanager")?,
-            Api::RdsData | Api::Sql => {
+            OfferedService::Rds => self.form("2014-10-31")?,
+            OfferedService::ElastiCache => self.form("2015-02-02")?,
+            OfferedService::Iam => self.form("2010-05-08")?,
+            OfferedService::DynamoDb => json("DynamoDB_20120810")?,
+            OfferedService::CloudTrail => json("CloudTrail_20131101")?,
+            OfferedService::CloudWatch => json("GraniteServiceVersion20100801")?,
+            OfferedService::Pi | OfferedService::PiSessions => {
+                json("PerformanceInsightsv20180227")?
+            }
+            OfferedService::SecretsManager => json("secretsmanager")?,
+            OfferedService::RdsData | OfferedService::Sql => {
                 target += self.action.trim_end_matches("Statement");
                 ("application/json", self.parameters.to_string())
             }
         };
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
-        Ok(Call {
+        Ok(VerifiedCall {
             region: self.region,
             account,
             access_key,
@@ -108,9 +110,9 @@ impl AwsCall {
         })
     }
 
-    fn form(&self, version: &str) -> Result<(&'static str, String), Refusal> {
+    fn form(&self, version: &str) -> Result<(&'static str, String), ConsoleError> {
         let parameters = BTreeMap::<String, String>::deserialize(&self.parameters);
-        let parameters = parameters.map_err(|error| Refusal::Unreadable(error.to_string()))?;
+        let parameters = parameters.map_err(|error| ConsoleError::Unreadable(error.to_string()))?;
         let body = form_urlencoded::Serializer::new(String::new())
             .extend_pairs([("Action", self.action.as_str()), ("Version", version)])
             .extend_pairs(parameters)

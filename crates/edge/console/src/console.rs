@@ -14,20 +14,22 @@ use serde_json::json;
 use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 
-use quorate_base::{Boxed, UnixMillis};
+use quorate_base::{BoxedFuture, UnixMillis};
 use quorate_gateway::front_door::{BrowserPages, PageBody};
-use quorate_iam::{Caller, Gate};
-use quorate_wire::access::{Effect, Operation, SecureTransport};
-use quorate_wire::service::Service;
+use quorate_iam::{AuthenticatedCaller, Authorizer};
+use quorate_wire::access::{ApiOperation, AuditCategory, SecureTransport};
+use quorate_wire::service::AwsService;
 
-use crate::admission::{check_host, check_page};
 use crate::assets;
 use crate::aws_call::AwsCall;
-use crate::board::Board;
-use crate::history::RecentMetrics;
-use crate::refusal::Refusal;
-use crate::sessions::Sessions;
-use crate::site::{Action, CopiesRequest, CopyTool, GroupRequest, Site};
+use crate::backend::{
+    ConsoleBackend, CopiesRequest, CopyTool, OperatorAction, SecurityGroupRequest,
+};
+use crate::error::ConsoleError;
+use crate::live_state::LiveState;
+use crate::origin_checks::{check_host, check_page};
+use crate::recent_metrics::RecentMetrics;
+use crate::sessions::LoginSessions;
 
 const PREFIX: &str = "/console/";
 /// The header that carries the session token. A cookie would go to every port of the host, and with other pages' requests.
@@ -46,10 +48,10 @@ const BEAT_EVERY: Duration = Duration::from_secs(2);
 pub(crate) const VIEW: &str = "ViewConsole";
 
 /// An access key's id, and its session token.
-pub(crate) type KeyName = (String, Option<String>);
+pub(crate) type AccessKeyRef = (String, Option<String>);
 
 /// The session token and connection details of one browser request to the console.
-struct Visit {
+struct BrowserRequestInfo {
     session: String,
     peer: SocketAddr,
     is_secure: bool,
@@ -58,25 +60,25 @@ struct Visit {
 /// A console's dependencies and settings.
 pub struct ConsoleConfig {
     /// The console's interface to the regions that it shows and acts on.
-    pub site: Arc<dyn Site>,
+    pub site: Arc<dyn ConsoleBackend>,
     /// The AWS services that the page calls.
-    pub services: Vec<Arc<dyn Service>>,
+    pub services: Vec<Arc<dyn AwsService>>,
     /// Authorizes requests. A session has the permissions of the access key that opened it, and ends with that key.
-    pub gate: Arc<Gate>,
+    pub gate: Arc<Authorizer>,
     /// Browsers in these networks are served, besides those on loopback.
     pub networks: Vec<IpNet>,
 }
 
 /// The console of one gateway. Cheap to clone.
 #[derive(Clone)]
-pub struct Console(Arc<Shared>);
+pub struct Console(Arc<ConsoleState>);
 
-struct Shared {
+struct ConsoleState {
     config: ConsoleConfig,
     /// The console's sessions, each with its access key and that key's deactivation count when the login ticket was issued.
-    sessions: Mutex<Sessions<(KeyName, u64)>>,
+    sessions: Mutex<LoginSessions<(AccessKeyRef, u64)>>,
     history: Mutex<RecentMetrics>,
-    board: Board,
+    board: LiveState,
     /// Notified when a browser opens the console's event stream.
     watched: Notify,
     stop: CancellationToken,
@@ -86,17 +88,17 @@ impl Console {
     /// Starts the console's background tasks, which record recent metrics. `stop` ends them, and the browsers' event streams.
     #[must_use]
     pub fn start(config: ConsoleConfig, stop: CancellationToken) -> Console {
-        let console = Console(Arc::new(Shared {
+        let console = Console(Arc::new(ConsoleState {
             config,
             sessions: Mutex::default(),
             history: Mutex::new(RecentMetrics::new()),
-            board: Board::default(),
+            board: LiveState::default(),
             watched: Notify::new(),
             stop: stop.clone(),
         }));
         let running = console.clone();
         tokio::spawn(stop.run_until_cancelled_owned(async move {
-            tokio::join!(running.sample(), running.keep_board());
+            tokio::join!(running.sample(), running.refresh_live_state());
         }));
         console
     }
@@ -111,18 +113,18 @@ impl Console {
     }
 
     /// Refreshes the console's state, but only while a browser is watching.
-    async fn keep_board(&self) {
+    async fn refresh_live_state(&self) {
         let shared = &self.0;
         loop {
             shared.watched.notified().await;
             tokio::select! {
                 () = shared.config.site.watch(&shared.board) => {}
-                () = shared.board.deserted() => {}
+                () = shared.board.wait_until_unwatched() => {}
             }
         }
     }
 
-    fn sessions(&self) -> MutexGuard<'_, Sessions<(KeyName, u64)>> {
+    fn sessions(&self) -> MutexGuard<'_, LoginSessions<(AccessKeyRef, u64)>> {
         self.0.sessions.lock().expect("no holder panics")
     }
 
@@ -130,7 +132,7 @@ impl Console {
         self.0.history.lock().expect("no holder panics")
     }
 
-    pub(crate) fn issue_ticket(&self, access_key: KeyName) -> String {
+    pub(crate) fn issue_ticket(&self, access_key: AccessKeyRef) -> String {
         let key = self
             .0
             .config
@@ -144,7 +146,7 @@ impl Console {
             .issue((access_key, deactivations), Instant::now())
     }
 
-    fn user(&self, visit: &Visit) -> Result<Caller, Refusal> {
+    fn user(&self, visit: &BrowserRequestInfo) -> Result<AuthenticatedCaller, ConsoleError> {
         let ((id, token), deactivations) =
             self.sessions().access_key(&visit.session, Instant::now())?;
         let key = self
@@ -155,8 +157,8 @@ impl Console {
             .find(&id, token.as_deref())
             .ok()
             .filter(|key| key.deactivations == deactivations)
-            .ok_or(Refusal::NoSession)?;
-        Ok(Caller {
+            .ok_or(ConsoleError::NoSession)?;
+        Ok(AuthenticatedCaller {
             key,
             source: Some(visit.peer.ip()),
             is_secure: visit.is_secure,
@@ -165,18 +167,22 @@ impl Console {
 
     async fn permit(
         &self,
-        visit: &Visit,
+        visit: &BrowserRequestInfo,
         action: &str,
-        effect: Effect,
+        effect: AuditCategory,
         detail: &str,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ConsoleError> {
         let permitted = self
             .0
             .config
             .gate
-            .permit(&self.user(visit)?, Operation::new(action, effect), detail)
+            .permit(
+                &self.user(visit)?,
+                ApiOperation::new(action, effect),
+                detail,
+            )
             .await;
-        permitted.map_err(|error| Refusal::Denied(error.message))
+        permitted.map_err(|error| ConsoleError::Denied(error.message))
     }
 
     async fn route(
@@ -184,7 +190,7 @@ impl Console {
         peer: SocketAddr,
         request: &Parts,
         body: &[u8],
-    ) -> Result<Response<PageBody>, Refusal> {
+    ) -> Result<Response<PageBody>, ConsoleError> {
         let path = request.uri.path().strip_prefix(PREFIX);
         match check_host(peer.ip(), &self.0.config.networks) {
             // Answer `/` with a plain 200 even for other networks, since health checks and people request it from anywhere.
@@ -197,7 +203,7 @@ impl Console {
         let Some(call) = path.and_then(|path| path.strip_prefix("api/")) else {
             // Static assets contain no region data, so they need no session.
             let file = assets::find(path.unwrap_or("index.html"));
-            let (content_type, text) = file.ok_or(Refusal::NotFound)?;
+            let (content_type, text) = file.ok_or(ConsoleError::NotFound)?;
             return Ok(answer(
                 StatusCode::OK,
                 content_type,
@@ -206,11 +212,11 @@ impl Console {
         };
         check_page(&request.headers)?;
         if request.method != Method::POST {
-            return Err(Refusal::NotFound);
+            return Err(ConsoleError::NotFound);
         }
         let session = request.headers.get(SESSION_HEADER);
         let session = session.and_then(|s| s.to_str().ok()).unwrap_or_default();
-        let visit = Visit {
+        let visit = BrowserRequestInfo {
             session: session.to_owned(),
             peer,
             is_secure: request.extensions.get::<SecureTransport>().is_some(),
@@ -224,9 +230,9 @@ impl Console {
     async fn call(
         &self,
         call: &str,
-        visit: &Visit,
+        visit: &BrowserRequestInfo,
         body: &[u8],
-    ) -> Result<Response<Bytes>, Refusal> {
+    ) -> Result<Response<Bytes>, ConsoleError> {
         if call == "open" {
             let ticket: String = read(body)?;
             return Ok(ok(&self.sessions().open(&ticket, Instant::now())?));
@@ -248,84 +254,95 @@ impl Console {
                 // Run the operator's action, such as a fault injection, in its own task, so that a browser's disconnect cannot
                 // interrupt it halfway.
                 let shared = self.0.clone();
-                let action = read::<Action>(body)?;
-                self.permit(visit, "InjectFault", Effect::Change, &format!("{action:?}"))
-                    .await?;
+                let action = read::<OperatorAction>(body)?;
+                self.permit(
+                    visit,
+                    "InjectFault",
+                    AuditCategory::Change,
+                    &format!("{action:?}"),
+                )
+                .await?;
                 let acting = async move { shared.config.site.act(action, &shared.board).await };
                 let acted = tokio::spawn(acting).await.expect("actions do not panic");
-                acted.map(|()| ok(&())).map_err(Refusal::Failed)
+                acted.map(|()| ok(&())).map_err(ConsoleError::Failed)
             }
             "copies" => self.use_copy_tool(visit, read(body)?).await,
             "security-group" => self.change_group(visit, read(body)?).await,
             "logs" => {
-                self.permit(visit, "ReadLogs", Effect::Read, "").await?;
+                self.permit(visit, "ReadLogs", AuditCategory::Read, "")
+                    .await?;
                 let logs = site.logs(&read::<String>(body)?).await;
-                Ok(ok(&logs.map_err(Refusal::Failed)?))
+                Ok(ok(&logs.map_err(ConsoleError::Failed)?))
             }
             "backups" => {
-                self.permit(visit, VIEW, Effect::Read, "").await?;
+                self.permit(visit, VIEW, AuditCategory::Read, "").await?;
                 let (region, id): (_, String) = read(body)?;
                 Ok(ok(&site
                     .backups(&region, &id)
                     .await
-                    .map_err(Refusal::Failed)?))
+                    .map_err(ConsoleError::Failed)?))
             }
             "metric" => {
-                self.permit(visit, VIEW, Effect::Read, "").await?;
+                self.permit(visit, VIEW, AuditCategory::Read, "").await?;
                 Ok(ok(self.history().of(&read::<String>(body)?)?))
             }
-            _ => Err(Refusal::NotFound),
+            _ => Err(ConsoleError::NotFound),
         }
     }
 
     async fn use_copy_tool(
         &self,
-        visit: &Visit,
+        visit: &BrowserRequestInfo,
         request: CopiesRequest,
-    ) -> Result<Response<Bytes>, Refusal> {
+    ) -> Result<Response<Bytes>, ConsoleError> {
         match request.tool {
-            CopyTool::List => self.permit(visit, VIEW, Effect::Read, "").await?,
+            CopyTool::List => self.permit(visit, VIEW, AuditCategory::Read, "").await?,
             _ => {
                 self.permit(
                     visit,
                     "ManageCopies",
-                    Effect::Change,
+                    AuditCategory::Change,
                     &format!("{request:?}"),
                 )
                 .await?
             }
         }
         let answer = self.0.config.site.copies(request).await;
-        Ok(ok(&answer.map_err(Refusal::Failed)?))
+        Ok(ok(&answer.map_err(ConsoleError::Failed)?))
     }
 
     async fn change_group(
         &self,
-        visit: &Visit,
-        request: GroupRequest,
-    ) -> Result<Response<Bytes>, Refusal> {
+        visit: &BrowserRequestInfo,
+        request: SecurityGroupRequest,
+    ) -> Result<Response<Bytes>, ConsoleError> {
         let detail = format!("{request:?}");
-        self.permit(visit, "ManageSecurityGroups", Effect::Change, &detail)
-            .await?;
+        self.permit(
+            visit,
+            "ManageSecurityGroups",
+            AuditCategory::Change,
+            &detail,
+        )
+        .await?;
         let changed = self.0.config.site.change_group(request).await;
-        Ok(ok(&changed.map_err(Refusal::Failed)?))
+        Ok(ok(&changed.map_err(ConsoleError::Failed)?))
     }
 
     /// Calls an AWS API for the page, and returns the service's response unchanged, including errors.
     async fn call_aws(
         &self,
         call: AwsCall,
-        caller: Caller,
-        visit: &Visit,
-    ) -> Result<Response<Bytes>, Refusal> {
+        caller: AuthenticatedCaller,
+        visit: &BrowserRequestInfo,
+    ) -> Result<Response<Bytes>, ConsoleError> {
         let mut services = self.0.config.services.iter();
         let service = services.find(|service| service.signing_name() == call.signing_name());
-        let service = service.ok_or(Refusal::NotFound)?.clone();
+        let service = service.ok_or(ConsoleError::NotFound)?.clone();
         let (key, _) = self.sessions().access_key(&visit.session, Instant::now())?;
         let call = call.signed_by(key, caller.key.account.clone())?;
         let gate = self.0.config.gate.clone();
         let answered = tokio::spawn(async move { gate.call(&caller, &*service, call).await }).await;
-        let answered = answered.map_err(|_| Refusal::Failed("The service failed.".into()))?;
+        let answered = answered.map_err(|_| ConsoleError::Failed("The service failed.".into()))?;
         let body = String::from_utf8_lossy(answered.body());
         Ok(ok(
             &json!({"ok": answered.status().is_success(), "body": body}),
@@ -333,10 +350,10 @@ impl Console {
     }
 
     /// Streams the console's state to a browser as server-sent events, while its session is valid.
-    async fn watch(&self, visit: Visit) -> Result<Response<PageBody>, Refusal> {
-        self.permit(&visit, VIEW, Effect::Read, "").await?;
+    async fn watch(&self, visit: BrowserRequestInfo) -> Result<Response<PageBody>, ConsoleError> {
+        self.permit(&visit, VIEW, AuditCategory::Read, "").await?;
         if self.0.board.readers() >= WATCHERS_MAX {
-            return Err(Refusal::TooManyWatchers);
+            return Err(ConsoleError::TooManyWatchers);
         }
         let mut reader = self.0.board.reader();
         self.0.watched.notify_one();
@@ -351,7 +368,7 @@ impl Console {
                     Err(_) => Bytes::from_static(b":\n\n"),
                 };
                 if console
-                    .permit(&visit, VIEW, Effect::Read, "")
+                    .permit(&visit, VIEW, AuditCategory::Read, "")
                     .await
                     .is_err()
                     || sender.send(piece).await.is_err()
@@ -379,7 +396,7 @@ impl BrowserPages for Console {
         peer: SocketAddr,
         request: Parts,
         body: Bytes,
-    ) -> Boxed<'_, Response<PageBody>> {
+    ) -> BoxedFuture<'_, Response<PageBody>> {
         Box::pin(async move {
             self.route(peer, &request, &body)
                 .await
@@ -392,8 +409,8 @@ impl BrowserPages for Console {
     }
 }
 
-fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refusal> {
-    serde_json::from_slice(body).map_err(|error| Refusal::Unreadable(error.to_string()))
+fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ConsoleError> {
+    serde_json::from_slice(body).map_err(|error| ConsoleError::Unreadable(error.to_string()))
 }
 
 fn ok(value: &impl Serialize) -> Response<Bytes> {

@@ -1,20 +1,23 @@
 //! A region in the browser: pages, sessions, and a stream of what changes (`docs/design/services.md`).
 //!
-//! Owns authorization of views and actions. Must not know how anything is decided: a [`Site`] supplies the views and injects the
+//! Owns authorization of views and actions. Must not know how anything is decided: a [`ConsoleBackend`] supplies the views and injects the
 //! faults, and resources change through the AWS services.
 
-mod admission;
 mod assets;
 mod aws_call;
-mod board;
+mod backend;
 mod console;
-mod history;
-mod refusal;
+mod error;
+mod live_state;
+mod origin_checks;
+mod recent_metrics;
 mod sessions;
-mod site;
 mod tickets;
 
-pub use board::Board;
+pub use backend::{
+    ConsoleBackend, CopiesRequest, CopyTool, LogTail, NodeOperation, OperatorAction,
+    SecurityGroupRequest,
+};
 pub use console::{Console, ConsoleConfig};
-pub use site::{Action, CopiesRequest, CopyTool, GroupRequest, LogTail, Site, Verb};
-pub use tickets::{SIGNING_NAME, Ticket};
+pub use live_state::LiveState;
+pub use tickets::{LoginTicket, SIGNING_NAME};

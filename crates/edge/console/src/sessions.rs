@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use sha2::{Digest, Sha256};
 
-use crate::refusal::Refusal;
+use crate::error::ConsoleError;
 
 pub(crate) const TICKET_TTL: Duration = Duration::from_secs(300);
 const SESSION_TTL: Duration = Duration::from_secs(12 * 3_600);
@@ -18,9 +18,9 @@ const GRANTS_MAX: usize = 256;
 
 /// Token digests, each with its expiration time and its access key.
 #[derive(Default)]
-struct Grants<K>(BTreeMap<[u8; 32], (Instant, K)>);
+struct TokenTable<K>(BTreeMap<[u8; 32], (Instant, K)>);
 
-impl<K> Grants<K> {
+impl<K> TokenTable<K> {
     fn grant(&mut self, access_key: K, until: Instant) -> String {
         if self.0.len() >= GRANTS_MAX {
             let oldest = self.0.iter().min_by_key(|(_, (until, _))| *until);
@@ -39,30 +39,30 @@ fn digest(token: &str) -> [u8; 32] {
 
 /// All tickets and sessions of one gateway. They are kept in memory only.
 #[derive(Default)]
-pub(crate) struct Sessions<K> {
-    tickets: Grants<K>,
-    sessions: Grants<K>,
+pub(crate) struct LoginSessions<K> {
+    tickets: TokenTable<K>,
+    sessions: TokenTable<K>,
 }
 
-impl<K: Clone> Sessions<K> {
+impl<K: Clone> LoginSessions<K> {
     /// Issues a one-time console login ticket for the holder of an access key.
     pub(crate) fn issue(&mut self, access_key: K, now: Instant) -> String {
         self.tickets.grant(access_key, now + TICKET_TTL)
     }
 
     /// Redeems a one-time ticket for a session token.
-    pub(crate) fn open(&mut self, ticket: &str, now: Instant) -> Result<String, Refusal> {
+    pub(crate) fn open(&mut self, ticket: &str, now: Instant) -> Result<String, ConsoleError> {
         match self.tickets.0.remove(&digest(ticket)) {
             Some((until, key)) if now < until => Ok(self.sessions.grant(key, now + SESSION_TTL)),
-            _ => Err(Refusal::TicketExpired),
+            _ => Err(ConsoleError::TicketExpired),
         }
     }
 
     /// The access key that a session acts with.
-    pub(crate) fn access_key(&self, token: &str, now: Instant) -> Result<K, Refusal> {
+    pub(crate) fn access_key(&self, token: &str, now: Instant) -> Result<K, ConsoleError> {
         match self.sessions.0.get(&digest(token)) {
             Some((until, key)) if now < *until => Ok(key.clone()),
-            _ => Err(Refusal::NoSession),
+            _ => Err(ConsoleError::NoSession),
         }
     }
 
@@ -81,16 +81,16 @@ mod tests {
 
     #[test]
     fn a_ticket_opens_one_session_and_both_expire() {
-        let mut all = Sessions::<String>::default();
+        let mut all = LoginSessions::<String>::default();
         let now = Instant::now();
         let ticket = all.issue("key".into(), now);
         let late = all.issue("key".into(), now);
-        assert_eq!(all.access_key(&ticket, now), Err(Refusal::NoSession));
+        assert_eq!(all.access_key(&ticket, now), Err(ConsoleError::NoSession));
         let session = all.open(&ticket, now).unwrap();
-        assert_eq!(all.open(&ticket, now), Err(Refusal::TicketExpired));
+        assert_eq!(all.open(&ticket, now), Err(ConsoleError::TicketExpired));
         assert_eq!(
             all.open(&late, now + TICKET_TTL),
-            Err(Refusal::TicketExpired)
+            Err(ConsoleError::TicketExpired)
         );
         assert_eq!(all.access_key(&session, now).unwrap(), "key");
         assert!(all.access_key(&session, now + SESSION_TTL).is_err());
@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn the_oldest_ticket_makes_space() {
-        let mut all = Sessions::<String>::default();
+        let mut all = LoginSessions::<String>::default();
         let now = Instant::now();
         let after = |ms: usize| now + Duration::from_millis(ms as u64);
         let tickets: Vec<String> = (0..=GRANTS_MAX)

@@ -5,9 +5,11 @@ use http::{Response, StatusCode};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use quorate_wire::access::{Depth, Effect, Need, Needs, Operation};
+use quorate_wire::access::{
+    ApiOperation, AuditCategory, ContextDepth, RequiredPermission, RequiredPermissions,
+};
 use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::{Answer, Call, Service};
+use quorate_wire::service::{ApiResponseFuture, AwsService, VerifiedCall};
 use quorate_wire::sigv4::session_token;
 
 use crate::console::{Console, VIEW, json_answer};
@@ -18,28 +20,33 @@ pub const SIGNING_NAME: &str = "quorate-console";
 
 /// The response to a request for a console ticket.
 #[derive(Serialize, Deserialize)]
-pub struct Ticket {
+pub struct LoginTicket {
     /// The secret with which a browser opens one console session.
     pub ticket: String,
     /// The ticket's lifetime in seconds.
     pub valid_s: u64,
 }
 
-impl Service for Console {
+impl AwsService for Console {
     fn signing_name(&self) -> &'static str {
         SIGNING_NAME
     }
 
-    fn operation(&self, _: &Call) -> Option<Operation> {
-        Some(Operation::new("ConsoleLogin", Effect::DataRead))
+    fn operation(&self, _: &VerifiedCall) -> Option<ApiOperation> {
+        Some(ApiOperation::new("ConsoleLogin", AuditCategory::DataRead))
     }
 
-    fn needs<'a>(&'a self, _: &'a Call, _: Depth) -> Needs<'a> {
-        Box::pin(async { Ok(vec![Need::new(format!("quorate:{VIEW}"), "*")]) })
+    fn needs<'a>(&'a self, _: &'a VerifiedCall, _: ContextDepth) -> RequiredPermissions<'a> {
+        Box::pin(async {
+            Ok(vec![RequiredPermission::new(
+                format!("quorate:{VIEW}"),
+                "*",
+            )])
+        })
     }
 
-    fn call(&self, call: Call) -> Answer<'_> {
-        let ticket = Ticket {
+    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
+        let ticket = LoginTicket {
             ticket: self
                 .issue_ticket((call.access_key, session_token(&call.target, &call.headers))),
             valid_s: TICKET_TTL.as_secs(),

@@ -12,7 +12,7 @@ use netlink_packet_netfilter::nftables::TableFlags;
 use quorate_steering::{all_connections, cut};
 
 use crate::rules;
-use crate::table::Table;
+use crate::table::NftablesTable;
 
 /// The sources that may connect to one port, besides this host itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub type PortRules = BTreeMap<SocketAddr, PortRule>;
 /// A packet filter. It leaves the kernel alone until it has a rule. All methods block.
 #[derive(Default)]
 pub struct Firewall {
-    table: Option<Table>,
+    table: Option<NftablesTable>,
     rules: PortRules,
     /// The refusals that former tables counted, by label.
     counted: BTreeMap<String, u64>,
@@ -48,7 +48,7 @@ impl Firewall {
         let table = match &mut self.table {
             Some(table) => table,
             // Several processes may filter on one host, and those in containers may have equal process ids.
-            none => none.insert(Table::open(
+            none => none.insert(NftablesTable::open(
                 NetfilterProtoFamily::Inet,
                 format!("quorate-{:08x}", rand::random::<u32>()),
             )?),

@@ -9,9 +9,9 @@
 
 mod expressions;
 mod firewall;
-mod mirror;
 mod rules;
+mod syn_mirror;
 mod table;
 
 pub use firewall::{Firewall, PortRule, PortRules};
-pub use mirror::{MIRRORED_TYPE, MirroredLink, SynMirror};
+pub use syn_mirror::{MIRRORED_TYPE, MirroredLink, SynMirror};

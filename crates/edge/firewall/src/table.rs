@@ -22,17 +22,17 @@ const ANSWER_BYTES: usize = 64 << 10;
 const NFTABLES: u16 = 10;
 
 /// An nftables table, with the netlink socket that changes it.
-pub(crate) struct Table {
+pub(crate) struct NftablesTable {
     socket: Socket,
     family: NetfilterProtoFamily,
     pub(crate) name: String,
 }
 
-impl Table {
-    pub(crate) fn open(family: NetfilterProtoFamily, name: String) -> io::Result<Table> {
+impl NftablesTable {
+    pub(crate) fn open(family: NetfilterProtoFamily, name: String) -> io::Result<NftablesTable> {
         let socket = Socket::new(NETLINK_NETFILTER)?;
         socket.bind_auto()?;
-        Ok(Table {
+        Ok(NftablesTable {
             socket,
             family,
             name,

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use quorate_control::{Catalog, Txn, key_of};
-use quorate_network::{Allocator, ApiAddress, RegionHosts};
+use quorate_network::{AddressAllocator, ApiAddress, RegionHosts};
 
 use crate::probe::probe;
 
@@ -39,7 +39,7 @@ async fn choose(
     if pool.is_empty() || view.read::<ApiAddress>(ApiAddress::ID)?.is_some() {
         return Ok(None);
     }
-    let allocator = Allocator::read(view)?;
+    let allocator = AddressAllocator::read(view)?;
     let unused: Vec<IpAddr> = pool
         .extract_if(.., |it| allocator.users(*it) == 0)
         .collect();

@@ -16,20 +16,20 @@ const KEPT: Duration = Duration::from_secs(5);
 const FLOWS_MAX: usize = 200_000;
 
 /// A connection to some address: the server's port, and the client.
-pub(crate) type Flow = (u16, SocketAddr);
+pub(crate) type TcpFlow = (u16, SocketAddr);
 
 /// A holder's list of all connections to an address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ConnectionList {
     /// A number for the sender's tenure of the address.
     pub(crate) tenure: u64,
-    pub(crate) flows: Vec<Flow>,
+    pub(crate) flows: Vec<TcpFlow>,
 }
 
 #[derive(Default)]
 struct AddressFlows {
     tenure: Option<u64>,
-    reported_at: HashMap<Flow, Instant>,
+    reported_at: HashMap<TcpFlow, Instant>,
 }
 
 #[derive(Default)]
@@ -37,7 +37,7 @@ pub(crate) struct ConnectionTable(HashMap<IpAddr, AddressFlows>);
 
 impl ConnectionTable {
     /// Records a new connection.
-    pub(crate) fn add(&mut self, address: IpAddr, flow: Flow, now: Instant) {
+    pub(crate) fn add(&mut self, address: IpAddr, flow: TcpFlow, now: Instant) {
         let known = &mut self.0.entry(address).or_default().reported_at;
         if known.len() < FLOWS_MAX || known.contains_key(&flow) {
             known.insert(flow, now);
@@ -50,7 +50,7 @@ impl ConnectionTable {
         address: IpAddr,
         list: ConnectionList,
         now: Instant,
-    ) -> Vec<Flow> {
+    ) -> Vec<TcpFlow> {
         let known = self.0.entry(address).or_default();
         let mut orphans = Vec::new();
         if known.tenure.replace(list.tenure) != Some(list.tenure) {
@@ -66,7 +66,7 @@ impl ConnectionTable {
     }
 
     /// Removes and returns the connections to an address.
-    pub(crate) fn take(&mut self, address: IpAddr) -> Vec<Flow> {
+    pub(crate) fn take(&mut self, address: IpAddr) -> Vec<TcpFlow> {
         let known = self.0.remove(&address).unwrap_or_default();
         known.reported_at.into_keys().collect()
     }

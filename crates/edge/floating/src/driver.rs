@@ -1,6 +1,6 @@
 //! The loop that makes this host's addresses follow the catalog and the node's lease.
 
-mod holdings;
+mod held_addresses;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io;
@@ -17,18 +17,18 @@ use quorate_control::{Catalog, CatalogError, Endpoint, Lease, key_of};
 use quorate_network::{
     ADDRESSES_WARNING, AddressRange, AddressReport, ApiAddress, FloatingAddress,
 };
-use quorate_region::transport::{Caller, Router};
+use quorate_region::transport::{RpcClient, RpcRouter};
 use quorate_steering::listening_addresses;
 
-use self::holdings::Holdings;
+use self::held_addresses::HeldAddresses;
 use crate::api_address::choose_api_address;
-use crate::device::Device;
-use crate::links::Links;
-use crate::peers;
+use crate::connection_sync;
+use crate::device::AddressDevice;
+use crate::links::HostLinks;
 use crate::probe::{self, NO_LINK, lacks_device, lacks_sockets};
-use crate::readiness::{Ports, Readiness};
+use crate::readiness::{AddressPorts, AddressReadiness};
 use crate::sockets::{FrameSocket, NeighbourSockets};
-use crate::tickles::Tickler;
+use crate::tickle_acks::TickleAckSender;
 
 /// The interval at which links and listeners are read. It also bounds how long a pinned address goes without being prolonged.
 const SURVEY_EVERY: Duration = Duration::from_millis(300);
@@ -53,7 +53,7 @@ pub struct AddressDriverConfig {
     /// The length of that lease.
     pub lease_length: Duration,
     /// The client for the other nodes.
-    pub caller: Arc<Caller>,
+    pub caller: Arc<RpcClient>,
     /// Cancelled when the node begins to stop. Its addresses then go to other nodes.
     pub stopping: CancellationToken,
 }
@@ -61,14 +61,14 @@ pub struct AddressDriverConfig {
 /// Holds the floating addresses that the catalog gives to a node.
 pub struct AddressDriver {
     config: AddressDriverConfig,
-    tickler: Tickler,
+    tickler: TickleAckSender,
 }
 
 impl AddressDriver {
     /// Creates the driver, and registers its calls.
-    pub fn new(config: AddressDriverConfig, router: &mut Router) -> AddressDriver {
-        let tickler = Tickler::default();
-        peers::route(tickler.clone(), config.ranges.clone(), router);
+    pub fn new(config: AddressDriverConfig, router: &mut RpcRouter) -> AddressDriver {
+        let tickler = TickleAckSender::default();
+        connection_sync::route(tickler.clone(), config.ranges.clone(), router);
         probe::route(router);
         AddressDriver { config, tickler }
     }
@@ -91,21 +91,24 @@ impl AddressDriver {
 
     async fn hold_addresses(&self) -> Result<!, String> {
         let config = &self.config;
-        let device = Device::create().map_err(|error| lacks_device(&error))?;
+        let device = AddressDevice::create().map_err(|error| lacks_device(&error))?;
         let neighbours =
             NeighbourSockets::open(config.pool.iter()).map_err(|error| lacks_sockets(&error))?;
         let mirrored = FrameSocket::for_mirrored().map_err(|error| lacks_sockets(&error))?;
         let mut tasks = JoinSet::new();
         tasks.spawn(self.tickler.clone().note_handshakes(mirrored));
-        tasks.spawn(peers::inform_peers(config.clone(), self.tickler.clone()));
+        tasks.spawn(connection_sync::inform_peers(
+            config.clone(),
+            self.tickler.clone(),
+        ));
         tasks.spawn(choose_api_address(config.catalog.clone()));
         let mut state = DriverState {
             config,
             tickler: &self.tickler,
-            holdings: Holdings::new(config, &self.tickler, device, &neighbours),
-            links: Links::default(),
+            holdings: HeldAddresses::new(config, &self.tickler, device, &neighbours),
+            links: HostLinks::default(),
             used: BTreeMap::new(),
-            readiness: Readiness::default(),
+            readiness: AddressReadiness::default(),
             report: None,
         };
         let Err(error) = state.follow(&neighbours).await;
@@ -115,12 +118,12 @@ impl AddressDriver {
 
 struct DriverState<'a> {
     config: &'a AddressDriverConfig,
-    tickler: &'a Tickler,
-    holdings: Holdings<'a>,
-    links: Links,
+    tickler: &'a TickleAckSender,
+    holdings: HeldAddresses<'a>,
+    links: HostLinks,
     /// The addresses of the pool that are in use.
-    used: BTreeMap<IpAddr, Ports>,
-    readiness: Readiness,
+    used: BTreeMap<IpAddr, AddressPorts>,
+    readiness: AddressReadiness,
     /// The last report that the node's session was given.
     report: Option<AddressReport>,
 }
@@ -200,7 +203,7 @@ impl DriverState<'_> {
     /// Reads the host's links and listeners. Returns when that is due again.
     fn survey(&mut self) -> io::Result<Instant> {
         let now = Instant::now();
-        self.links = Links::read()?;
+        self.links = HostLinks::read()?;
         let listeners = HashSet::from_iter(listening_addresses()?);
         self.readiness
             .update(&self.used, &self.links, &listeners, now);

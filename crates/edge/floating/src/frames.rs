@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use quorate_firewall::MIRRORED_TYPE;
 
-const BROADCAST: Mac = Mac([0xff; 6]);
+const BROADCAST: MacAddress = MacAddress([0xff; 6]);
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
 /// Neighbour discovery proves with this hop limit that a packet was not routed.
 const ON_LINK: u8 = 255;
@@ -24,9 +24,9 @@ const FITS: &str = "a small packet fits into a vector";
 
 /// An Ethernet address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Mac(pub(crate) [u8; 6]);
+pub(crate) struct MacAddress(pub(crate) [u8; 6]);
 
-impl fmt::Display for Mac {
+impl fmt::Display for MacAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0.map(|byte| format!("{byte:02x}")).join(":"))
     }
@@ -35,13 +35,13 @@ impl fmt::Display for Mac {
 /// A machine on the link. Its address is unspecified while it probes for one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Neighbour {
-    pub(crate) mac: Mac,
+    pub(crate) mac: MacAddress,
     pub(crate) address: IpAddr,
 }
 
 /// The meaning of a received frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Frame {
+pub(crate) enum ReceivedFrame {
     /// A neighbour asks who has `target`.
     Question { from: Neighbour, target: IpAddr },
     /// A neighbour answers or announces that it has its address.
@@ -54,7 +54,7 @@ pub(crate) enum Frame {
 }
 
 /// Parses an Ethernet frame. None if it is malformed, or none of ours.
-pub(crate) fn parse(bytes: &[u8]) -> Option<Frame> {
+pub(crate) fn parse(bytes: &[u8]) -> Option<ReceivedFrame> {
     let (ethernet, payload) = Ethernet2Header::from_slice(bytes).ok()?;
     if ethernet.ether_type.0 == MIRRORED_TYPE {
         return of_mirrored(SlicedPacket::from_ip(payload).ok()?);
@@ -66,7 +66,7 @@ pub(crate) fn parse(bytes: &[u8]) -> Option<Frame> {
             if ip.header().hop_limit() == ON_LINK =>
         {
             let from = Neighbour {
-                mac: Mac(ethernet.source),
+                mac: MacAddress(ethernet.source),
                 address: ip.header().source_addr().into(),
             };
             of_discovery(from, &message)
@@ -75,7 +75,7 @@ pub(crate) fn parse(bytes: &[u8]) -> Option<Frame> {
     }
 }
 
-fn of_mirrored(packet: SlicedPacket<'_>) -> Option<Frame> {
+fn of_mirrored(packet: SlicedPacket<'_>) -> Option<ReceivedFrame> {
     let (source, destination): (IpAddr, IpAddr) = match packet.net? {
         NetSlice::Ipv4(ip) => (
             ip.header().source_addr().into(),
@@ -90,30 +90,30 @@ fn of_mirrored(packet: SlicedPacket<'_>) -> Option<Frame> {
     let TransportSlice::Tcp(tcp) = packet.transport? else {
         return None;
     };
-    Some(Frame::Syn {
+    Some(ReceivedFrame::Syn {
         server: SocketAddr::new(destination, tcp.destination_port()),
         client: SocketAddr::new(source, tcp.source_port()),
     })
 }
 
-fn of_arp(arp: &ArpEthIpv4Packet) -> Frame {
+fn of_arp(arp: &ArpEthIpv4Packet) -> ReceivedFrame {
     let from = Neighbour {
-        mac: Mac(arp.sender_mac),
+        mac: MacAddress(arp.sender_mac),
         address: arp.sender_ipv4_addr().into(),
     };
     let target = arp.target_ipv4_addr().into();
     if arp.operation == ArpOperation::REQUEST && from.address != target {
-        Frame::Question { from, target }
+        ReceivedFrame::Question { from, target }
     } else {
-        Frame::Claim(from)
+        ReceivedFrame::Claim(from)
     }
 }
 
-fn of_discovery(from: Neighbour, message: &Icmpv6Slice<'_>) -> Option<Frame> {
+fn of_discovery(from: Neighbour, message: &Icmpv6Slice<'_>) -> Option<ReceivedFrame> {
     let target = IpAddr::from(*message.payload().first_chunk::<16>()?);
     match message.icmp_type() {
-        Icmpv6Type::NeighborSolicitation => Some(Frame::Question { from, target }),
-        Icmpv6Type::NeighborAdvertisement(_) => Some(Frame::Claim(Neighbour {
+        Icmpv6Type::NeighborSolicitation => Some(ReceivedFrame::Question { from, target }),
+        Icmpv6Type::NeighborAdvertisement(_) => Some(ReceivedFrame::Claim(Neighbour {
             address: target,
             ..from
         })),
@@ -128,7 +128,7 @@ pub(crate) fn solicited_group(address: Ipv6Addr) -> Ipv6Addr {
 }
 
 /// Asks whether any machine has `address`, without changing anybody's cache.
-pub(crate) fn probe(own: Mac, address: IpAddr) -> Vec<u8> {
+pub(crate) fn probe(own: MacAddress, address: IpAddr) -> Vec<u8> {
     match address {
         IpAddr::V4(target) => arp(
             ArpOperation::REQUEST,
@@ -145,7 +145,7 @@ pub(crate) fn probe(own: Mac, address: IpAddr) -> Vec<u8> {
 }
 
 /// Reports to all neighbours that `address` is at this link.
-pub(crate) fn announcement(own: Mac, address: IpAddr) -> Vec<u8> {
+pub(crate) fn announcement(own: MacAddress, address: IpAddr) -> Vec<u8> {
     match address {
         IpAddr::V4(address) => arp(ArpOperation::REQUEST, (own, address), (BROADCAST, address)),
         IpAddr::V6(address) => advertisement((own, address), to_group(ALL_NODES)),
@@ -153,7 +153,7 @@ pub(crate) fn announcement(own: Mac, address: IpAddr) -> Vec<u8> {
 }
 
 /// Answers a neighbour's question for `address`.
-pub(crate) fn answer(own: Mac, address: IpAddr, to: Neighbour) -> Vec<u8> {
+pub(crate) fn answer(own: MacAddress, address: IpAddr, to: Neighbour) -> Vec<u8> {
     match (address, to.address) {
         (IpAddr::V4(address), IpAddr::V4(asker)) => {
             arp(ArpOperation::REPLY, (own, address), (to.mac, asker))
@@ -165,12 +165,16 @@ pub(crate) fn answer(own: Mac, address: IpAddr, to: Neighbour) -> Vec<u8> {
     }
 }
 
-fn to_group(group: Ipv6Addr) -> (Mac, Ipv6Addr) {
+fn to_group(group: Ipv6Addr) -> (MacAddress, Ipv6Addr) {
     let [.., a, b, c, d] = group.octets();
-    (Mac([0x33, 0x33, a, b, c, d]), group)
+    (MacAddress([0x33, 0x33, a, b, c, d]), group)
 }
 
-fn arp(operation: ArpOperation, from: (Mac, Ipv4Addr), to: (Mac, Ipv4Addr)) -> Vec<u8> {
+fn arp(
+    operation: ArpOperation,
+    from: (MacAddress, Ipv4Addr),
+    to: (MacAddress, Ipv4Addr),
+) -> Vec<u8> {
     let packet = ArpEthIpv4Packet {
         operation,
         sender_mac: from.0.0,
@@ -184,7 +188,7 @@ fn arp(operation: ArpOperation, from: (Mac, Ipv4Addr), to: (Mac, Ipv4Addr)) -> V
     bytes
 }
 
-fn advertisement(from: (Mac, Ipv6Addr), to: (Mac, Ipv6Addr)) -> Vec<u8> {
+fn advertisement(from: (MacAddress, Ipv6Addr), to: (MacAddress, Ipv6Addr)) -> Vec<u8> {
     let kind = Icmpv6Type::NeighborAdvertisement(NeighborAdvertisementHeader {
         router: false,
         solicited: !to.1.is_multicast(),
@@ -194,7 +198,12 @@ fn advertisement(from: (Mac, Ipv6Addr), to: (Mac, Ipv6Addr)) -> Vec<u8> {
     discovery(kind, from, to, &body)
 }
 
-fn discovery(kind: Icmpv6Type, from: (Mac, Ipv6Addr), to: (Mac, Ipv6Addr), body: &[u8]) -> Vec<u8> {
+fn discovery(
+    kind: Icmpv6Type,
+    from: (MacAddress, Ipv6Addr),
+    to: (MacAddress, Ipv6Addr),
+    body: &[u8],
+) -> Vec<u8> {
     let mut bytes = Vec::new();
     let builder =
         PacketBuilder::ethernet2(from.0.0, to.0.0).ipv6(from.1.octets(), to.1.octets(), ON_LINK);
@@ -239,7 +248,7 @@ pub(crate) fn tickle(server: SocketAddr, client: SocketAddr, kind: TickleKind) -
 mod tests {
     use super::*;
 
-    const OWN: Mac = Mac([2, 0, 0, 0, 0, 1]);
+    const OWN: MacAddress = MacAddress([2, 0, 0, 0, 0, 1]);
 
     #[test]
     fn a_probe_claims_nothing_and_announcements_and_answers_do() {
@@ -249,23 +258,23 @@ mod tests {
         ] {
             let [address, nobody, other] = [address, nobody, other].map(|it| it.parse().unwrap());
             let own = |address| Neighbour { mac: OWN, address };
-            let question = Frame::Question {
+            let question = ReceivedFrame::Question {
                 from: own(nobody),
                 target: address,
             };
             assert_eq!(parse(&probe(OWN, address)), Some(question));
             assert_eq!(
                 parse(&announcement(OWN, address)),
-                Some(Frame::Claim(own(address)))
+                Some(ReceivedFrame::Claim(own(address)))
             );
             for asker in [nobody, other] {
                 let to = Neighbour {
-                    mac: Mac([2; 6]),
+                    mac: MacAddress([2; 6]),
                     address: asker,
                 };
                 assert_eq!(
                     parse(&answer(OWN, address, to)),
-                    Some(Frame::Claim(own(address)))
+                    Some(ReceivedFrame::Claim(own(address)))
                 );
             }
         }

@@ -8,17 +8,17 @@
 //! - No address is taken while another machine answers at it.
 
 mod api_address;
+mod connection_sync;
 mod connections;
 mod device;
 mod driver;
 mod frames;
 mod links;
-mod peers;
 mod probe;
 mod readiness;
 mod sockets;
 mod tenure;
-mod tickles;
+mod tickle_acks;
 
 pub use driver::{AddressDriver, AddressDriverConfig};
 pub use probe::{check_host, find_answering, find_occupied};

@@ -10,15 +10,15 @@ use nix::sys::socket::{LinkAddr, SockaddrStorage};
 
 use quorate_network::AddressRange;
 
-use crate::frames::Mac;
+use crate::frames::MacAddress;
 
 /// A network interface on which neighbours are found by ARP and neighbour discovery.
 #[derive(Debug, Clone)]
-pub(crate) struct Link {
+pub(crate) struct EthernetLink {
     pub(crate) name: String,
     /// The interface, in the form that packet sockets take.
     pub(crate) address: LinkAddr,
-    pub(crate) mac: Mac,
+    pub(crate) mac: MacAddress,
     /// Whether the interface is up, and has a carrier.
     pub(crate) is_running: bool,
     /// The interface's own addresses, with their prefixes.
@@ -27,10 +27,10 @@ pub(crate) struct Link {
 
 /// A snapshot of this host's links.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Links(Vec<Link>);
+pub(crate) struct HostLinks(Vec<EthernetLink>);
 
-impl Links {
-    pub(crate) fn read() -> io::Result<Links> {
+impl HostLinks {
+    pub(crate) fn read() -> io::Result<HostLinks> {
         let entries: Vec<_> = getifaddrs()?.collect();
         let mut links = Vec::new();
         for entry in &entries {
@@ -49,10 +49,10 @@ impl Links {
                 IpNet::with_netmask(ip_of(it.address?)?, ip_of(it.netmask?)?).ok()
             });
             links.extend(address.addr().map(|mac| {
-                Link {
+                EthernetLink {
                     name: entry.interface_name.clone(),
                     address: *address,
-                    mac: Mac(mac),
+                    mac: MacAddress(mac),
                     is_running: entry
                         .flags
                         .contains(InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING),
@@ -60,11 +60,11 @@ impl Links {
                 }
             }));
         }
-        Ok(Links(links))
+        Ok(HostLinks(links))
     }
 
     /// The link whose network has room for `address`. None for one of the links' own addresses, or a network's first or last.
-    pub(crate) fn of(&self, address: IpAddr) -> Option<&Link> {
+    pub(crate) fn of(&self, address: IpAddr) -> Option<&EthernetLink> {
         let mut networks = self.0.iter().flat_map(|link| &link.networks);
         if networks.any(|it| it.addr() == address) {
             return None;
@@ -72,7 +72,7 @@ impl Links {
         let has = |it: &&IpNet| {
             it.contains(&address) && ![it.network(), it.broadcast()].contains(&address)
         };
-        let fit = |link: &Link| {
+        let fit = |link: &EthernetLink| {
             link.networks
                 .iter()
                 .filter(has)
@@ -87,7 +87,7 @@ impl Links {
     pub(crate) fn of_ranges<'a>(
         &'a self,
         ranges: &'a [AddressRange],
-    ) -> impl Iterator<Item = (AddressRange, &'a Link)> {
+    ) -> impl Iterator<Item = (AddressRange, &'a EthernetLink)> {
         let link = |range: &AddressRange| range.addresses().find_map(|it| self.of(it));
         ranges
             .iter()
@@ -95,12 +95,12 @@ impl Links {
     }
 
     /// Whether one of this host's interfaces has this hardware address.
-    pub(crate) fn is_own(&self, mac: Mac) -> bool {
+    pub(crate) fn is_own(&self, mac: MacAddress) -> bool {
         self.0.iter().any(|link| link.mac == mac)
     }
 }
 
-impl Link {
+impl EthernetLink {
     /// Whether the kernel answers ARP requests on this link for an address of another interface (`arp_ignore` in ip-sysctl).
     pub(crate) fn kernel_answers_arp(&self) -> bool {
         let setting = |name: &str| {

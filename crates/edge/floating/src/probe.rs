@@ -8,11 +8,11 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 use quorate_network::RegionHosts;
-use quorate_region::transport::{Caller, Router};
+use quorate_region::transport::{RpcClient, RpcRouter};
 
-use crate::device::Device;
-use crate::frames::{self, Frame};
-use crate::links::Links;
+use crate::device::AddressDevice;
+use crate::frames::{self, ReceivedFrame};
+use crate::links::HostLinks;
 use crate::sockets::NeighbourSockets;
 use crate::tenure::{PROBE_EVERY, PROBES};
 
@@ -21,7 +21,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Those of the addresses that this host cannot take: another machine answers there, or no link has room for them.
 pub(crate) async fn probe(addresses: &[IpAddr]) -> io::Result<BTreeSet<IpAddr>> {
-    let links = Links::read()?;
+    let links = HostLinks::read()?;
     let link_of = |address: &IpAddr| links.of(*address).filter(|link| link.is_running);
     let mut occupied =
         BTreeSet::from_iter(addresses.iter().copied().filter(|it| link_of(it).is_none()));
@@ -34,7 +34,7 @@ pub(crate) async fn probe(addresses: &[IpAddr]) -> io::Result<BTreeSet<IpAddr>> 
         }
         let end = Instant::now() + PROBE_EVERY;
         while let Ok(received) = timeout_at(end, sockets.receive()).await {
-            if let (Frame::Claim(other), _) = received?
+            if let (ReceivedFrame::Claim(other), _) = received?
                 && addresses.contains(&other.address)
             {
                 occupied.insert(other.address);
@@ -49,7 +49,7 @@ pub(crate) async fn probe(addresses: &[IpAddr]) -> io::Result<BTreeSet<IpAddr>> 
 /// # Errors
 /// The links cannot be read, or the process may not open packet sockets.
 pub async fn find_answering(addresses: &BTreeSet<IpAddr>) -> io::Result<BTreeSet<IpAddr>> {
-    let links = Links::read()?;
+    let links = HostLinks::read()?;
     let is_near = |it: &IpAddr| links.of(*it).is_some_and(|link| link.is_running);
     let near = Vec::from_iter(addresses.iter().copied().filter(is_near));
     if near.is_empty() {
@@ -59,9 +59,9 @@ pub async fn find_answering(addresses: &BTreeSet<IpAddr>) -> io::Result<BTreeSet
 }
 
 /// Lets the region's other processes probe through this node.
-pub(crate) fn route(router: &mut Router) {
+pub(crate) fn route(router: &mut RpcRouter) {
     router.on(METHOD, |_, addresses: Vec<IpAddr>| async move {
-        let links = Links::read().map_err(|error| error.to_string())?;
+        let links = HostLinks::read().map_err(|error| error.to_string())?;
         if !addresses
             .iter()
             .any(|it| links.of(*it).is_some_and(|link| link.is_running))
@@ -75,7 +75,7 @@ pub(crate) fn route(router: &mut Router) {
 /// Asks the region's nodes which of the addresses are unfit for an endpoint. None if no node can say.
 pub async fn find_occupied(
     hosts: &RegionHosts,
-    caller: &Caller,
+    caller: &RpcClient,
     addresses: &[IpAddr],
 ) -> Option<BTreeSet<IpAddr>> {
     let question = addresses.to_vec();
@@ -99,11 +99,11 @@ pub async fn find_occupied(
 /// Outside of a tokio runtime.
 pub fn check_host(pool: &BTreeSet<IpAddr>) -> Result<(), String> {
     let links =
-        Links::read().map_err(|error| format!("the host's links cannot be read ({error})"))?;
+        HostLinks::read().map_err(|error| format!("the host's links cannot be read ({error})"))?;
     if !pool.iter().any(|it| links.of(*it).is_some()) {
         return Err(String::from(NO_LINK));
     }
-    Device::create().map_err(|error| lacks_device(&error))?;
+    AddressDevice::create().map_err(|error| lacks_device(&error))?;
     NeighbourSockets::open(pool.iter()).map_err(|error| lacks_sockets(&error))?;
     Ok(())
 }

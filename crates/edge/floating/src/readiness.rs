@@ -6,19 +6,19 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::links::Links;
+use crate::links::HostLinks;
 
 /// How long a listener may be missing, as one for a new endpoint is at first. A move would cut the address's other connections.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// The ports at which one floating address is in use.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Ports {
+pub(crate) struct AddressPorts {
     pub(crate) endpoints: BTreeSet<u16>,
     pub(crate) api: Option<u16>,
 }
 
-impl Ports {
+impl AddressPorts {
     pub(crate) fn all(&self) -> BTreeSet<u16> {
         self.endpoints.iter().copied().chain(self.api).collect()
     }
@@ -37,17 +37,17 @@ impl Ports {
 }
 
 #[derive(Default)]
-pub(crate) struct Readiness {
+pub(crate) struct AddressReadiness {
     ready: BTreeSet<IpAddr>,
     /// The addresses that lack a listener, each with the port and since when.
     lacking: BTreeMap<IpAddr, (u16, Instant)>,
 }
 
-impl Readiness {
+impl AddressReadiness {
     pub(crate) fn update(
         &mut self,
-        used: &BTreeMap<IpAddr, Ports>,
-        links: &Links,
+        used: &BTreeMap<IpAddr, AddressPorts>,
+        links: &HostLinks,
         listeners: &HashSet<SocketAddr>,
         now: Instant,
     ) {

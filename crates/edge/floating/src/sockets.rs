@@ -11,8 +11,8 @@ use tokio::io::unix::AsyncFd;
 
 use quorate_firewall::MIRRORED_TYPE;
 
-use crate::frames::{self, Frame};
-use crate::links::Link;
+use crate::frames::{self, ReceivedFrame};
+use crate::links::EthernetLink;
 
 /// More than any frame that passes the filters.
 const FRAME_BYTES: usize = 2_048;
@@ -55,13 +55,13 @@ impl FrameSocket {
         Ok(FrameSocket(socket))
     }
 
-    pub(crate) fn send(&self, link: &Link, frame: &[u8]) -> io::Result<()> {
+    pub(crate) fn send(&self, link: &EthernetLink, frame: &[u8]) -> io::Result<()> {
         sendto(self.0.as_raw_fd(), frame, &link.address, MsgFlags::empty())?;
         Ok(())
     }
 
     /// Waits for the next frame that is for this host, and returns it with the index of its link.
-    pub(crate) async fn receive(&self) -> io::Result<(Frame, usize)> {
+    pub(crate) async fn receive(&self) -> io::Result<(ReceivedFrame, usize)> {
         let mut bytes = [0; FRAME_BYTES];
         loop {
             let read = |socket: &Socket| Ok(recvfrom::<LinkAddr>(socket.as_raw_fd(), &mut bytes)?);
@@ -120,14 +120,14 @@ impl NeighbourSockets {
     }
 
     /// Sends a whole Ethernet frame, of either family.
-    pub(crate) fn send(&self, link: &Link, frame: &[u8]) -> io::Result<()> {
+    pub(crate) fn send(&self, link: &EthernetLink, frame: &[u8]) -> io::Result<()> {
         let socket = self.v4.as_ref().or(self.v6.as_ref());
         socket.ok_or(io::ErrorKind::NotConnected)?.send(link, frame)
     }
 
     /// As [`FrameSocket::receive`].
-    pub(crate) async fn receive(&self) -> io::Result<(Frame, usize)> {
-        async fn of(socket: Option<&FrameSocket>) -> io::Result<(Frame, usize)> {
+    pub(crate) async fn receive(&self) -> io::Result<(ReceivedFrame, usize)> {
+        async fn of(socket: Option<&FrameSocket>) -> io::Result<(ReceivedFrame, usize)> {
             match socket {
                 Some(socket) => socket.receive().await,
                 None => std::future::pending().await,

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::frames::Mac;
+use crate::frames::MacAddress;
 
 /// An address counts as free after this many probes without an answer. RFC 5227 waits for seconds, which a failover lacks.
 pub(crate) const PROBES: u32 = 3;
@@ -28,7 +28,7 @@ const CONFLICT_LASTS: Duration = Duration::from_secs(25);
 
 /// The conditions under which a node may answer at an address that the catalog gives it.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Conditions {
+pub(crate) struct TenureConditions {
     pub(crate) has_lease: bool,
     pub(crate) has_link: bool,
     pub(crate) is_pinned: bool,
@@ -38,7 +38,7 @@ pub(crate) struct Conditions {
 
 /// A step for the driver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Effect {
+pub(crate) enum TenureEffect {
     Probe,
     /// Adds the address, announces it, and tickles the former holder's clients.
     Take,
@@ -50,28 +50,28 @@ pub(crate) enum Effect {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Phase {
+enum TenurePhase {
     Probing { unanswered: u32, since: Instant },
     Holding { announced: usize },
     Suspended { is_ours: bool },
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct Tenure {
-    phase: Phase,
+pub(crate) struct AddressTenure {
+    phase: TenurePhase,
     due: Instant,
     announced_at: Instant,
     /// The last other machine that claimed the address, and when.
-    rival: Option<(Mac, Instant)>,
+    rival: Option<(MacAddress, Instant)>,
     /// Whether another machine has asked for the address since the lease ended. The catalog may have chosen it meanwhile.
     has_yielded: bool,
 }
 
-impl Tenure {
+impl AddressTenure {
     /// `is_handed_over` says that the former holder answered at the address until now, so that no probe is needed.
-    pub(crate) fn begin(now: Instant, is_handed_over: bool) -> Tenure {
-        Tenure {
-            phase: Phase::Suspended {
+    pub(crate) fn begin(now: Instant, is_handed_over: bool) -> AddressTenure {
+        AddressTenure {
+            phase: TenurePhase::Suspended {
                 is_ours: is_handed_over,
             },
             due: now,
@@ -82,46 +82,46 @@ impl Tenure {
     }
 
     pub(crate) fn is_holding(&self) -> bool {
-        matches!(self.phase, Phase::Holding { .. })
+        matches!(self.phase, TenurePhase::Holding { .. })
     }
 
     /// Whether the address was last this node's, as far as probes have shown.
     pub(crate) fn is_ours(&self) -> bool {
-        self.is_holding() || self.phase == Phase::Suspended { is_ours: true }
+        self.is_holding() || self.phase == TenurePhase::Suspended { is_ours: true }
     }
 
-    /// When [`Tenure::step`] has something to do, if nothing changes.
+    /// When [`AddressTenure::step`] has something to do, if nothing changes.
     pub(crate) fn due(&self) -> Option<Instant> {
-        (!matches!(self.phase, Phase::Suspended { .. })).then_some(self.due)
+        (!matches!(self.phase, TenurePhase::Suspended { .. })).then_some(self.due)
     }
 
     /// The machine to warn the operator of.
-    pub(crate) fn rival(&self, now: Instant) -> Option<Mac> {
+    pub(crate) fn rival(&self, now: Instant) -> Option<MacAddress> {
         let (mac, at) = self.rival?;
         let matters = match self.phase {
-            Phase::Probing { since, .. } => now >= since + RIVAL_AFTER,
-            Phase::Holding { .. } => now < at + CONFLICT_LASTS,
-            Phase::Suspended { .. } => false,
+            TenurePhase::Probing { since, .. } => now >= since + RIVAL_AFTER,
+            TenurePhase::Holding { .. } => now < at + CONFLICT_LASTS,
+            TenurePhase::Suspended { .. } => false,
         };
         matters.then_some(mac)
     }
 
     /// Records that another machine says it has the address.
-    pub(crate) fn note_claim(&mut self, mac: Mac, now: Instant, has_lease: bool) {
+    pub(crate) fn note_claim(&mut self, mac: MacAddress, now: Instant, has_lease: bool) {
         self.rival = Some((mac, now));
         match &mut self.phase {
-            Phase::Probing { unanswered, since } => {
+            TenurePhase::Probing { unanswered, since } => {
                 *unanswered = 0;
                 if now >= *since + RIVAL_AFTER {
                     self.due = now + PROBE_RIVAL_EVERY;
                 }
             }
             // The neighbours have heard the claim too, and must be set right.
-            Phase::Holding { announced } => {
+            TenurePhase::Holding { announced } => {
                 *announced = (*announced).min(2);
                 self.due = self.due.min(self.announced_at + DEFEND_AFTER);
             }
-            Phase::Suspended { is_ours } => *is_ours = false,
+            TenurePhase::Suspended { is_ours } => *is_ours = false,
         }
         self.note_probe(has_lease);
     }
@@ -131,55 +131,61 @@ impl Tenure {
         self.has_yielded |= !has_lease && self.is_holding();
     }
 
-    pub(crate) fn step(&mut self, now: Instant, conditions: Conditions) -> Option<Effect> {
+    pub(crate) fn step(
+        &mut self,
+        now: Instant,
+        conditions: TenureConditions,
+    ) -> Option<TenureEffect> {
         self.has_yielded &= !conditions.has_lease;
         let is_entitled = conditions.has_lease || (conditions.is_pinned && !self.has_yielded);
         if !is_entitled || !conditions.has_link || conditions.is_releasing {
             let was_holding = self.is_holding();
-            self.phase = Phase::Suspended {
+            self.phase = TenurePhase::Suspended {
                 is_ours: self.is_ours(),
             };
-            return was_holding.then_some(Effect::Remove);
+            return was_holding.then_some(TenureEffect::Remove);
         }
         match self.phase {
             // A lease shows that the record is current, and so that no other node has had the address meanwhile.
-            Phase::Suspended { is_ours: true } if conditions.has_lease => Some(self.take(now)),
-            Phase::Suspended { .. } => Some(self.probe(now, 0, now)),
+            TenurePhase::Suspended { is_ours: true } if conditions.has_lease => {
+                Some(self.take(now))
+            }
+            TenurePhase::Suspended { .. } => Some(self.probe(now, 0, now)),
             _ if now < self.due => None,
-            Phase::Probing {
+            TenurePhase::Probing {
                 unanswered: PROBES..,
                 ..
             } => Some(self.take(now)),
-            Phase::Probing { unanswered, since } => Some(self.probe(now, unanswered, since)),
-            Phase::Holding { announced } => {
+            TenurePhase::Probing { unanswered, since } => Some(self.probe(now, unanswered, since)),
+            TenurePhase::Holding { announced } => {
                 self.hold(now, announced + 1);
                 Some(if announced + 1 < ANNOUNCE_AFTER_MS.len() {
-                    Effect::Announce
+                    TenureEffect::Announce
                 } else {
-                    Effect::Check
+                    TenureEffect::Check
                 })
             }
         }
     }
 
-    fn probe(&mut self, now: Instant, unanswered: u32, since: Instant) -> Effect {
-        self.phase = Phase::Probing {
+    fn probe(&mut self, now: Instant, unanswered: u32, since: Instant) -> TenureEffect {
+        self.phase = TenurePhase::Probing {
             unanswered: unanswered + 1,
             since,
         };
         self.due = now + PROBE_EVERY;
-        Effect::Probe
+        TenureEffect::Probe
     }
 
-    fn take(&mut self, now: Instant) -> Effect {
+    fn take(&mut self, now: Instant) -> TenureEffect {
         self.rival = None;
         self.hold(now, 0);
-        Effect::Take
+        TenureEffect::Take
     }
 
     fn hold(&mut self, now: Instant, announced: usize) {
         let announced = announced.min(ANNOUNCE_AFTER_MS.len() - 1);
-        self.phase = Phase::Holding { announced };
+        self.phase = TenurePhase::Holding { announced };
         self.announced_at = now;
         self.due = now + Duration::from_millis(ANNOUNCE_AFTER_MS[announced]);
     }
@@ -188,34 +194,39 @@ impl Tenure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use Effect::{Announce, Check, Probe, Remove, Take};
+    use TenureEffect::{Announce, Check, Probe, Remove, Take};
 
-    const OTHER: Mac = Mac([2; 6]);
-    const LEASED: Conditions = Conditions {
+    const OTHER: MacAddress = MacAddress([2; 6]);
+    const LEASED: TenureConditions = TenureConditions {
         has_lease: true,
         has_link: true,
         is_pinned: false,
         is_releasing: false,
     };
-    const LAPSED: Conditions = Conditions {
+    const LAPSED: TenureConditions = TenureConditions {
         has_lease: false,
         ..LEASED
     };
-    const PINNED: Conditions = Conditions {
+    const PINNED: TenureConditions = TenureConditions {
         is_pinned: true,
         ..LAPSED
     };
 
-    struct Bench(Tenure, Instant);
+    struct TenureFixture(AddressTenure, Instant);
 
-    impl Bench {
-        fn new(is_handed_over: bool) -> Bench {
+    impl TenureFixture {
+        fn new(is_handed_over: bool) -> TenureFixture {
             let now = Instant::now();
-            Bench(Tenure::begin(now, is_handed_over), now)
+            TenureFixture(AddressTenure::begin(now, is_handed_over), now)
         }
 
         /// The effects of `ms` milliseconds, in which a rival answers each probe if there is one.
-        fn run(&mut self, ms: u64, conditions: Conditions, rival: Option<Mac>) -> Vec<Effect> {
+        fn run(
+            &mut self,
+            ms: u64,
+            conditions: TenureConditions,
+            rival: Option<MacAddress>,
+        ) -> Vec<TenureEffect> {
             let mut effects = Vec::new();
             for _ in 0..ms {
                 let effect = self.0.step(self.1, conditions);
@@ -232,16 +243,16 @@ mod tests {
     #[test]
     fn an_address_is_taken_after_silent_probes_or_at_once_from_its_holder() {
         assert_eq!(
-            Bench::new(false).run(400, LEASED, None),
+            TenureFixture::new(false).run(400, LEASED, None),
             [Probe, Probe, Probe, Take, Announce]
         );
-        assert_eq!(Bench::new(true).run(1, LEASED, None), [Take]);
-        assert_eq!(Bench::new(true).run(500, LAPSED, None), []);
+        assert_eq!(TenureFixture::new(true).run(1, LEASED, None), [Take]);
+        assert_eq!(TenureFixture::new(true).run(500, LAPSED, None), []);
     }
 
     #[test]
     fn an_address_at_which_another_machine_answers_is_not_taken_until_that_stops() {
-        let mut bench = Bench::new(false);
+        let mut bench = TenureFixture::new(false);
         assert!(!bench.run(2_000, LEASED, Some(OTHER)).contains(&Take));
         assert_eq!(bench.0.rival(bench.1), None, "it may be the former holder");
         bench.run(2_000, LEASED, Some(OTHER));
@@ -253,16 +264,16 @@ mod tests {
 
     #[test]
     fn the_address_goes_with_the_lease_the_link_or_a_successor_and_returns_without_probes() {
-        let unplugged = Conditions {
+        let unplugged = TenureConditions {
             has_link: false,
             ..LEASED
         };
-        let releasing = Conditions {
+        let releasing = TenureConditions {
             is_releasing: true,
             ..LEASED
         };
         for conditions in [LAPSED, unplugged, releasing] {
-            let mut bench = Bench::new(true);
+            let mut bench = TenureFixture::new(true);
             bench.run(1, LEASED, None);
             assert_eq!(bench.run(5_000, conditions, None), [Remove]);
             assert_eq!(bench.run(1, LEASED, None), [Take]);
@@ -271,14 +282,14 @@ mod tests {
 
     #[test]
     fn a_pinned_address_outlasts_the_lease_until_another_machine_asks_for_it() {
-        let mut bench = Bench::new(true);
+        let mut bench = TenureFixture::new(true);
         bench.run(1, LEASED, None);
         bench.0.note_probe(true);
         assert!(!bench.run(5_000, PINNED, None).contains(&Remove));
         assert_eq!(
             bench.run(
                 9,
-                Conditions {
+                TenureConditions {
                     has_link: false,
                     ..PINNED
                 },
@@ -293,7 +304,7 @@ mod tests {
 
     #[test]
     fn a_holder_answers_a_rivals_claim_with_announcements() {
-        let mut bench = Bench::new(true);
+        let mut bench = TenureFixture::new(true);
         assert_eq!(bench.run(20_000, LEASED, None).last(), Some(&Check));
         bench.0.note_claim(OTHER, bench.1, true);
         assert_eq!(bench.run(1, LEASED, None), [Announce]);

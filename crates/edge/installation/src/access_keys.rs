@@ -8,12 +8,12 @@ use quorate_base::{AccountId, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Txn};
 use quorate_iam::AccessKeyRecord;
 
-use crate::layout::Credentials;
+use crate::layout::InitialAccessKey;
 
 /// A new access key, in AWS's form: `AKIA` and 16 of A-Z and 2-7; 40 characters of base64's alphabet.
-pub fn generate() -> Credentials {
+pub fn generate() -> InitialAccessKey {
     let (access_key_id, secret_access_key) = quorate_iam::generate_key();
-    Credentials {
+    InitialAccessKey {
         access_key_id,
         secret_access_key,
     }
@@ -23,7 +23,7 @@ pub fn generate() -> Credentials {
 pub const KEY_VARIABLES: [&str; 2] = ["QUORATE_ACCESS_KEY_ID", "QUORATE_SECRET_ACCESS_KEY"];
 
 /// Reads the access key that the operator has preset, from `file` or else from environment variables. None if neither gives one.
-pub fn chosen(file: Option<&Path>) -> anyhow::Result<Option<Credentials>> {
+pub fn chosen(file: Option<&Path>) -> anyhow::Result<Option<InitialAccessKey>> {
     let variables =
         KEY_VARIABLES.map(|name| std::env::var(name).ok().filter(|value| !value.is_empty()));
     let (id, secret) = match (file, variables) {
@@ -51,7 +51,7 @@ pub fn chosen(file: Option<&Path>) -> anyhow::Result<Option<Credentials>> {
         is_made_of(&secret, "-_+/=."),
         "a secret access key has up to 128 letters, digits and `-_+/=.`"
     );
-    Ok(Some(Credentials {
+    Ok(Some(InitialAccessKey {
         access_key_id: id,
         secret_access_key: secret,
     }))
@@ -60,7 +60,7 @@ pub fn chosen(file: Option<&Path>) -> anyhow::Result<Option<Credentials>> {
 /// Stores an access key in a catalog, or updates its secret if it exists.
 pub async fn store(
     catalog: &Catalog,
-    credentials: &Credentials,
+    credentials: &InitialAccessKey,
     account: &AccountId,
 ) -> Result<(), CatalogError> {
     let record = AccessKeyRecord {

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use pem::{EncodeConfig, LineEnding, Pem};
 
-use quorate_region::Identity;
+use quorate_region::ProcessIdentity;
 
-use crate::layout::Layout;
+use crate::layout::DataFolder;
 use crate::tls::read_pem;
 
 const TAG: &str = "CERTIFICATE";
@@ -26,11 +26,11 @@ pub(crate) fn certificates(text: &str) -> anyhow::Result<Vec<Vec<u8>>> {
 }
 
 /// Writes the CA bundle unless it exists. Its name derives from its content, so one shell's bundle never overwrites another's.
-pub fn write(layout: &Layout) -> anyhow::Result<PathBuf> {
+pub fn write(layout: &DataFolder) -> anyhow::Result<PathBuf> {
     let mut roots = BTreeSet::from_iter(trusted_so_far()?);
     for region in layout.regions() {
         roots.extend(certificates(
-            Identity::load(&layout.own_identity(&region)?)?.root_pem(),
+            ProcessIdentity::load(&layout.own_identity(&region)?)?.root_pem(),
         )?);
     }
     if let Some(files) = layout.running().and_then(|running| running.tls.files) {

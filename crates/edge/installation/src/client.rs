@@ -13,9 +13,9 @@ use serde_json::Value;
 use tokio::net::TcpStream;
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_wire::sigv4::{RequestTime, Scope, Secret, SignedRequest, sign};
+use quorate_wire::sigv4::{CredentialScope, RequestTime, SecretAccessKey, SignedRequest, sign};
 
-use crate::layout::{Credentials, Layout};
+use crate::layout::{DataFolder, InitialAccessKey};
 
 /// Longest wait for an answer.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -23,30 +23,30 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const ANSWER_BYTES_MAX: usize = 8 << 20;
 
 /// A connection to the API, for one call at a time.
-pub type Connection = SendRequest<Full<Bytes>>;
+pub type ApiConnection = SendRequest<Full<Bytes>>;
 
 /// One call, ready to be signed.
-pub struct Call {
+pub struct ApiCall {
     service: &'static str,
     content_type: &'static str,
     target: Option<String>,
     body: String,
 }
 
-impl Call {
+impl ApiCall {
     /// Builds a call to the RDS API.
-    pub fn rds(action: &str, parameters: &[(&str, &str)]) -> Call {
-        Call::query("rds", "2014-10-31", action, parameters)
+    pub fn rds(action: &str, parameters: &[(&str, &str)]) -> ApiCall {
+        ApiCall::query("rds", "2014-10-31", action, parameters)
     }
 
     /// Builds a call to the ElastiCache API.
-    pub fn caches(action: &str, parameters: &[(&str, &str)]) -> Call {
-        Call::query("elasticache", "2015-02-02", action, parameters)
+    pub fn caches(action: &str, parameters: &[(&str, &str)]) -> ApiCall {
+        ApiCall::query("elasticache", "2015-02-02", action, parameters)
     }
 
     /// Builds a call to the DynamoDB API.
-    pub fn dynamodb(operation: &str, body: &Value) -> Call {
-        Call {
+    pub fn dynamodb(operation: &str, body: &Value) -> ApiCall {
+        ApiCall {
             service: "dynamodb",
             content_type: "application/x-amz-json-1.0",
             target: Some(format!("DynamoDB_20120810.{operation}")),
@@ -55,8 +55,8 @@ impl Call {
     }
 
     /// Builds a call to the Application Auto Scaling API.
-    pub fn scaling(operation: &str, body: &Value) -> Call {
-        Call {
+    pub fn scaling(operation: &str, body: &Value) -> ApiCall {
+        ApiCall {
             service: "application-autoscaling",
             content_type: "application/x-amz-json-1.1",
             target: Some(format!("AnyScaleFrontendService.{operation}")),
@@ -65,13 +65,13 @@ impl Call {
     }
 
     /// Builds a call to Secrets Manager's `GetSecretValue` for the secret with this ARN.
-    pub fn secret_value(arn: &str) -> Call {
-        Call::secrets("GetSecretValue", &serde_json::json!({ "SecretId": arn }))
+    pub fn secret_value(arn: &str) -> ApiCall {
+        ApiCall::secrets("GetSecretValue", &serde_json::json!({ "SecretId": arn }))
     }
 
     /// Builds a call to the Secrets Manager API.
-    pub fn secrets(operation: &str, body: &Value) -> Call {
-        Call {
+    pub fn secrets(operation: &str, body: &Value) -> ApiCall {
+        ApiCall {
             service: "secretsmanager",
             content_type: "application/x-amz-json-1.1",
             target: Some(format!("secretsmanager.{operation}")),
@@ -80,8 +80,8 @@ impl Call {
     }
 
     /// Builds the call that gets a one-time login ticket for the web console.
-    pub fn console_ticket() -> Call {
-        Call {
+    pub fn console_ticket() -> ApiCall {
+        ApiCall {
             service: quorate_console::SIGNING_NAME,
             content_type: "application/json",
             target: None,
@@ -94,12 +94,12 @@ impl Call {
         version: &str,
         action: &str,
         parameters: &[(&str, &str)],
-    ) -> Call {
+    ) -> ApiCall {
         let body = form_urlencoded::Serializer::new(String::new())
             .extend_pairs([("Action", action), ("Version", version)])
             .extend_pairs(parameters)
             .finish();
-        Call {
+        ApiCall {
             service,
             content_type: "application/x-www-form-urlencoded",
             target: None,
@@ -111,16 +111,16 @@ impl Call {
 /// The API's refusal of a call.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message} ({code})")]
-pub struct Refusal {
+pub struct ApiRefusal {
     /// AWS's error code, as in `DBInstanceAlreadyExists`.
     pub code: String,
     /// The sentence that says why.
     pub message: String,
 }
 
-impl Refusal {
+impl ApiRefusal {
     /// Reads an error of a JSON API or of a Query API.
-    fn read(status: StatusCode, body: &[u8]) -> Refusal {
+    fn read(status: StatusCode, body: &[u8]) -> ApiRefusal {
         let text = String::from_utf8_lossy(body);
         let (code, message) = match serde_json::from_slice::<Value>(body) {
             Ok(json) => {
@@ -131,7 +131,7 @@ impl Refusal {
             }
             Err(_) => (element(&text, "Code"), element(&text, "Message")),
         };
-        Refusal {
+        ApiRefusal {
             code: code.unwrap_or_else(|| status.as_u16().to_string()),
             message: message.unwrap_or_else(|| text.into_owned()),
         }
@@ -153,12 +153,12 @@ pub struct ApiClient {
     /// The region that calls are signed for.
     pub region: RegionName,
     /// The key that signs them.
-    pub credentials: Credentials,
+    pub credentials: InitialAccessKey,
 }
 
 impl ApiClient {
     /// A client of the `quorate up` that runs on a data folder.
-    pub fn of(layout: &Layout, region: RegionName) -> anyhow::Result<ApiClient> {
+    pub fn of(layout: &DataFolder, region: RegionName) -> anyhow::Result<ApiClient> {
         let running = layout
             .running()
             .context("no region runs here: start one with `quorate up`")?;
@@ -185,37 +185,37 @@ impl ApiClient {
 
     /// Calls an action of RDS.
     pub async fn rds(&self, action: &str, parameters: &[(&str, &str)]) -> anyhow::Result<()> {
-        let answer = self.call(Call::rds(action, parameters)).await;
+        let answer = self.call(ApiCall::rds(action, parameters)).await;
         answer.map(drop).with_context(|| format!("{action} failed"))
     }
 
     /// Calls an action of ElastiCache.
     pub async fn caches(&self, action: &str, parameters: &[(&str, &str)]) -> anyhow::Result<()> {
-        let answer = self.call(Call::caches(action, parameters)).await;
+        let answer = self.call(ApiCall::caches(action, parameters)).await;
         answer.map(drop).with_context(|| format!("{action} failed"))
     }
 
     /// Calls an operation of DynamoDB.
     pub async fn dynamodb(&self, operation: &str, body: Value) -> anyhow::Result<Value> {
-        let answer = self.call(Call::dynamodb(operation, &body)).await;
+        let answer = self.call(ApiCall::dynamodb(operation, &body)).await;
         let answer = answer.with_context(|| format!("{operation} failed"))?;
         Ok(serde_json::from_slice(&answer)?)
     }
 
-    /// Makes one call on a connection of its own. The error is a [`Refusal`] if the API gave one.
-    pub async fn call(&self, call: Call) -> anyhow::Result<Bytes> {
+    /// Makes one call on a connection of its own. The error is a [`ApiRefusal`] if the API gave one.
+    pub async fn call(&self, call: ApiCall) -> anyhow::Result<Bytes> {
         let exchange = async { self.send(&mut self.connect().await?, call).await };
         let (status, answer) = tokio::time::timeout(TIMEOUT, exchange)
             .await
             .with_context(|| format!("the API did not answer in {} s", TIMEOUT.as_secs()))??;
         if !status.is_success() {
-            return Err(Refusal::read(status, &answer).into());
+            return Err(ApiRefusal::read(status, &answer).into());
         }
         Ok(answer)
     }
 
     /// Opens a connection, which ends when it is dropped.
-    pub async fn connect(&self) -> anyhow::Result<Connection> {
+    pub async fn connect(&self) -> anyhow::Result<ApiConnection> {
         let stream = TcpStream::connect(self.api).await?;
         stream.set_nodelay(true)?;
         let (connection, driver) = http1::handshake(TokioIo::new(stream)).await?;
@@ -226,8 +226,8 @@ impl ApiClient {
     /// Sends a call, and reads the status and the body of its answer.
     pub async fn send(
         &self,
-        connection: &mut Connection,
-        call: Call,
+        connection: &mut ApiConnection,
+        call: ApiCall,
     ) -> anyhow::Result<(StatusCode, Bytes)> {
         let headers = self.headers(&call)?;
         let mut request = Request::new(Full::new(Bytes::from(call.body)));
@@ -241,7 +241,7 @@ impl ApiClient {
         Ok((status, answer.to_bytes()))
     }
 
-    fn headers(&self, call: &Call) -> anyhow::Result<HeaderMap> {
+    fn headers(&self, call: &ApiCall) -> anyhow::Result<HeaderMap> {
         let now = RequestTime::from_unix_seconds(i64::try_from(UnixMillis::now().0 / 1_000)?);
         let text = HeaderValue::from_str;
         let mut headers = HeaderMap::new();
@@ -251,7 +251,7 @@ impl ApiClient {
         if let Some(target) = &call.target {
             headers.insert("x-amz-target", text(target)?);
         }
-        let scope = Scope {
+        let scope = CredentialScope {
             access_key: self.credentials.access_key_id.clone(),
             day: now.to_basic().chars().take(8).collect(),
             region: self.region.to_string(),
@@ -263,7 +263,7 @@ impl ApiClient {
             headers: &headers,
             body: call.body.as_bytes(),
         };
-        let secret = Secret::new(self.credentials.secret_access_key.clone());
+        let secret = SecretAccessKey::new(self.credentials.secret_access_key.clone());
         let authorization = sign(&signed, &scope, now, &secret)?;
         headers.insert(header::AUTHORIZATION, text(&authorization)?);
         Ok(headers)
@@ -279,16 +279,16 @@ mod tests {
         let xml = "<ErrorResponse><Error><Code>Bad</Code><Message>a &lt; b</Message></Error></ErrorResponse>";
         let json = r#"{"__type": "com.amazonaws#Bad", "message": "a < b"}"#;
         for body in [xml, json] {
-            let refusal = Refusal::read(StatusCode::BAD_REQUEST, body.as_bytes());
+            let refusal = ApiRefusal::read(StatusCode::BAD_REQUEST, body.as_bytes());
             assert_eq!(refusal.to_string(), "a < b (Bad)");
         }
-        let other = Refusal::read(StatusCode::BAD_GATEWAY, b"no luck");
+        let other = ApiRefusal::read(StatusCode::BAD_GATEWAY, b"no luck");
         assert_eq!(other.to_string(), "no luck (502)");
     }
 
     #[test]
     fn a_value_cannot_add_parameters() {
-        let call = Call::rds("A", &[("Name", "x&Action=B")]);
+        let call = ApiCall::rds("A", &[("Name", "x&Action=B")]);
         assert!(call.body.ends_with("&Name=x%26Action%3DB"), "{}", call.body);
     }
 }

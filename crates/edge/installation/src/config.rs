@@ -12,15 +12,15 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use quorate_archive::ArchiveConfig;
-use quorate_base::WindowHour;
+use quorate_base::BackupWindowHour;
 use quorate_base::{AccountId, RegionName};
 use quorate_control::{EndpointHost, LeaseConfig, name_patterns};
-use quorate_dynamodb::routing::EventualReads;
+use quorate_dynamodb::routing::EventualReadPolicy;
 use quorate_network::AddressRange;
-use quorate_rds::decide::storage::GrowthRules;
+use quorate_rds::decide::storage::StorageAutoscalingRules;
 
 use crate::data_key::KeySource;
-use crate::forward::Forward;
+use crate::forward::ForwardingRule;
 
 const ENDPOINT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 const ENDPOINT_PORTS: (u16, u16) = (15_432, 16_431);
@@ -77,7 +77,7 @@ pub struct Config {
     pub nearest_versions: bool,
     /// Whether policies are enforced, only logged, or off. They are enforced by default, except in test mode.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub policies: Option<quorate_iam::Enforcement>,
+    pub policies: Option<quorate_iam::PolicyEnforcement>,
     /// Whether Quorate serves the IAM API itself, even if `forward` has an upstream endpoint for it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub own_iam: bool,
@@ -119,7 +119,7 @@ pub struct Config {
     /// How long a standby's zone may be down before the standby is rebuilt in another zone.
     pub standby_replace_after_ms: u64,
     /// The hour at which the default backup window begins. The default maintenance window begins an hour later on Sunday.
-    pub window_hour_utc: WindowHour,
+    pub window_hour_utc: BackupWindowHour,
     /// Whether connections reach databases on the gateway's own host without the relay, if the kernel's BPF steering is available.
     pub direct_connections: bool,
     /// The address of the DNS server for endpoint names, on UDP and TCP.
@@ -194,7 +194,7 @@ pub struct Config {
     pub alarm_webhooks: BTreeMap<String, String>,
     /// The external endpoints to which other AWS services are forwarded, by SigV4 signing name; `default` stands for all the rest.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub forward: BTreeMap<String, Forward>,
+    pub forward: BTreeMap<String, ForwardingRule>,
     /// Whether this is test mode. Only the command line can ask for that.
     #[serde(skip)]
     pub is_for_tests: bool,
@@ -222,7 +222,7 @@ pub enum DynamoDbReads {
 impl Default for Config {
     fn default() -> Config {
         let lease = LeaseConfig::default();
-        let growth = GrowthRules::default();
+        let growth = StorageAutoscalingRules::default();
         Config {
             account_id: AccountId::default(),
             api: SocketAddr::from((Ipv4Addr::LOCALHOST, 4566)),
@@ -252,7 +252,7 @@ impl Default for Config {
             margin_ms: lease.margin_ms,
             standby_loss_ms: 1_500,
             standby_replace_after_ms: 60_000,
-            window_hour_utc: WindowHour::default(),
+            window_hour_utc: BackupWindowHour::default(),
             endpoint_wait_ms: 30_000,
             dynamodb_split_bytes: 1 << 30,
             dynamodb_split_heat_reads: 48_000,
@@ -326,12 +326,12 @@ impl Config {
     }
 
     /// The replicas that serve eventual reads. With artificial replica lag, recently written items are not routed to the leader.
-    pub fn eventual_reads(&self) -> EventualReads {
+    pub fn eventual_reads(&self) -> EventualReadPolicy {
         match self.dynamodb_eventual_reads {
-            DynamoDbReads::Leader => EventualReads::Leader,
-            DynamoDbReads::Near if self.dynamodb_eventual_delay_ms > 0 => EventualReads::Any,
-            DynamoDbReads::Near if self.is_for_tests => EventualReads::Fresh,
-            DynamoDbReads::Near => EventualReads::Near,
+            DynamoDbReads::Leader => EventualReadPolicy::Leader,
+            DynamoDbReads::Near if self.dynamodb_eventual_delay_ms > 0 => EventualReadPolicy::Any,
+            DynamoDbReads::Near if self.is_for_tests => EventualReadPolicy::Fresh,
+            DynamoDbReads::Near => EventualReadPolicy::Near,
         }
     }
 

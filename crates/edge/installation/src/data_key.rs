@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, bail, ensure};
 use serde::{Deserialize, Serialize};
 
-use quorate_cipher::{EncryptionMark, Key};
+use quorate_cipher::{EncryptionMarkerFile, Key};
 use quorate_engines::fscrypt::encrypt_folder;
 use quorate_region::write_secret;
 
@@ -147,7 +147,7 @@ impl RootKeys {
             },
         };
         for store in ["raft", "dynamodb/items", "segments"] {
-            let needed = EncryptionMark::key_id_in(&node.join(store))?;
+            let needed = EncryptionMarkerFile::key_id_in(&node.join(store))?;
             ensure!(
                 needed.is_none() || needed == found.as_ref().map(|(key, _)| key.id()),
                 "{file} is missing, damaged, or not the key of `{store}` beside it. Nothing was changed. Put it back, or move `raft`, \
@@ -194,7 +194,7 @@ mod tests {
             assert_eq!(alone.data_key_of(node).unwrap(), key);
             assert_eq!(has_root_key(node), Some(alone.current.is_some()));
         }
-        EncryptionMark::open(&node.join("raft"), &quorate_cipher::Cipher::new(key)).unwrap();
+        EncryptionMarkerFile::open(&node.join("raft"), &quorate_cipher::Cipher::new(key)).unwrap();
         std::fs::remove_file(node.join(FILE)).unwrap();
         assert!(RootKeys::default().data_key_of(node).is_err() && has_root_key(node).is_none());
     }

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use quorate_archive::{BucketServer, Credentials};
 use quorate_base::{AccountId, RegionName};
-use quorate_gateway::forward::{DEFAULT, Forwarder, Upstream, UpstreamKey, parse_url};
-use quorate_wire::sigv4::Secret;
+use quorate_gateway::forward::{DEFAULT, Forwarder, UpstreamEndpoint, UpstreamKey, parse_url};
+use quorate_wire::sigv4::SecretAccessKey;
 
 use crate::config::Config;
 
@@ -18,7 +18,7 @@ const OWN_SERVICES: [&str; 5] = ["dynamodb", "elasticache", "fis", "rds", "rds-d
 /// An upstream endpoint to which AWS calls are forwarded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Forward {
+pub struct ForwardingRule {
     /// The upstream endpoint's URL, as in `http://127.0.0.1:5000`.
     pub url: String,
     /// A file in the form of `~/.aws/credentials` with the key that the endpoint takes. Emulators need none.
@@ -26,7 +26,7 @@ pub struct Forward {
     pub credentials_file: Option<PathBuf>,
 }
 
-impl Forward {
+impl ForwardingRule {
     pub(crate) fn url_for(&self, service: &str) -> anyhow::Result<Uri> {
         ensure!(
             !OWN_SERVICES.contains(&service),
@@ -55,7 +55,7 @@ impl Config {
         let (service, url) = option.split_once('=').unwrap_or((DEFAULT, option));
         self.forward.insert(
             service.to_owned(),
-            Forward {
+            ForwardingRule {
                 url: url.to_owned(),
                 credentials_file: None,
             },
@@ -64,16 +64,16 @@ impl Config {
 
     /// Builds the forwarder, reading the credentials of each upstream endpoint.
     pub fn forwarder(&self) -> anyhow::Result<Forwarder> {
-        let upstream = |(service, to): (&String, &Forward)| {
+        let upstream = |(service, to): (&String, &ForwardingRule)| {
             let key = to.key(&self.account_id)?;
             let key = UpstreamKey {
                 id: key.access_key_id,
-                secret: Secret::new(key.secret_access_key),
+                secret: SecretAccessKey::new(key.secret_access_key),
                 token: key.session_token.map(TryInto::try_into).transpose()?,
             };
             Ok((
                 service.clone(),
-                Upstream {
+                UpstreamEndpoint {
                     url: to.url_for(service)?,
                     key,
                 },

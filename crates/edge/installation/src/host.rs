@@ -12,12 +12,12 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{NodeId, RegionName};
 use quorate_network::AddressRange;
 use quorate_region::{
-    CertificateAuthority, Directory, HostSetup, Identity, NodeInfo, PeerRole, RegionMap,
-    write_secret,
+    CertificateAuthority, HostJoinSettings, NodeDirectory, NodeInfo, PeerRole, ProcessIdentity,
+    RegionMap, write_secret,
 };
 
 use crate::config::Config;
-use crate::layout::Layout;
+use crate::layout::DataFolder;
 use crate::region_setup::make_open_folder;
 
 const NODE_PORT: u16 = 7401;
@@ -25,15 +25,15 @@ const NODE_PORT: u16 = 7401;
 pub const INVITATION_BYTES_MAX: usize = 1 << 20;
 
 /// A host's configuration file.
-pub fn config_file(layout: &Layout) -> PathBuf {
+pub fn config_file(layout: &DataFolder) -> PathBuf {
     layout.root().join("config.toml")
 }
 
 /// The configuration file of a data folder that `quorate host` set up; none for other folders. Such a folder's gateway is named
 /// after its node.
-pub fn host_config(layout: &Layout) -> Option<PathBuf> {
+pub fn host_config(layout: &DataFolder) -> Option<PathBuf> {
     let is_host = layout.regions().iter().any(|region| {
-        let gateway = Identity::load(&layout.gateway_identity(region));
+        let gateway = ProcessIdentity::load(&layout.gateway_identity(region));
         gateway.is_ok_and(|gateway| {
             layout
                 .nodes(region)
@@ -45,7 +45,7 @@ pub fn host_config(layout: &Layout) -> Option<PathBuf> {
 }
 
 /// Loads Quorate's configuration from the file `named`, or else from the host's own file. Without either, the defaults apply.
-pub fn load_config(layout: &Layout, named: Option<&Path>) -> anyhow::Result<Config> {
+pub fn load_config(layout: &DataFolder, named: Option<&Path>) -> anyhow::Result<Config> {
     Config::load(named.or(host_config(layout).as_deref()))
 }
 
@@ -87,27 +87,27 @@ fn check_own(address: SocketAddr) -> anyhow::Result<()> {
 }
 
 /// Issues invitations: the credentials and configuration with which hosts join a region.
-pub struct Inviter<'a> {
+pub struct InvitationIssuer<'a> {
     /// The region's certificate authority.
     pub ca: &'a CertificateAuthority,
     /// The map of the region's nodes.
     pub map: &'a RegionMap,
     /// The region's record of node addresses and revocations, with the current generation of each node's join token.
-    pub directory: &'a Directory,
+    pub directory: &'a NodeDirectory,
     /// The path of the configuration file that all hosts share, or of any one host's.
     pub config: Option<&'a Path>,
     /// The floating addresses from the command line, which replace those of the file.
     pub floating_addresses: &'a [AddressRange],
 }
 
-impl Inviter<'_> {
+impl InvitationIssuer<'_> {
     /// The invitation (join credentials and configuration) for a node's host.
-    pub fn invite(&self, node: &NodeInfo) -> anyhow::Result<Invitation> {
+    pub fn invite(&self, node: &NodeInfo) -> anyhow::Result<HostInvitation> {
         let issue = |role: PeerRole| {
             let generation = self.directory.generations(&role.certificate_name()).issued;
-            Identity::issue(self.ca, self.map, role, generation)
+            ProcessIdentity::issue(self.ca, self.map, role, generation)
         };
-        Ok(Invitation {
+        Ok(HostInvitation {
             node: issue(PeerRole::Node(node.id.clone()))?,
             gateway: issue(PeerRole::gateway_of(&node.id))?,
             config: self.config_for(node.address.ip())?,
@@ -144,13 +144,13 @@ impl Inviter<'_> {
 
 /// The identities and configuration that a host needs to join a region. It is a secret.
 #[derive(Serialize, Deserialize)]
-pub struct Invitation {
-    node: Identity,
-    gateway: Identity,
+pub struct HostInvitation {
+    node: ProcessIdentity,
+    gateway: ProcessIdentity,
     config: String,
 }
 
-impl Invitation {
+impl HostInvitation {
     /// Encodes the invitation (join credentials and configuration) as one line. It is compressed, because a terminal takes lines of
     /// 4,096 bytes.
     pub fn to_line(&self) -> anyhow::Result<String> {
@@ -161,8 +161,8 @@ impl Invitation {
 
     /// Packs a host's join credentials into a token: the node's identity, with the gateway's identity and the configuration
     /// attached. `quorate node` accepts it too.
-    pub fn into_token(mut self) -> Identity {
-        self.node.host = Some(Box::new(HostSetup {
+    pub fn into_token(mut self) -> ProcessIdentity {
+        self.node.host = Some(Box::new(HostJoinSettings {
             gateway: self.gateway,
             config: self.config,
         }));
@@ -170,9 +170,9 @@ impl Invitation {
     }
 
     /// The identities and configuration in a join token for `quorate host`. None for a token of a lone node or gateway.
-    pub fn of_token(mut node: Identity) -> Option<Invitation> {
-        let HostSetup { gateway, config } = *node.host.take()?;
-        Some(Invitation {
+    pub fn of_token(mut node: ProcessIdentity) -> Option<HostInvitation> {
+        let HostJoinSettings { gateway, config } = *node.host.take()?;
+        Some(HostInvitation {
             node,
             gateway,
             config,
@@ -180,9 +180,9 @@ impl Invitation {
     }
 
     /// Parses an invitation (join credentials and configuration), from its one-line encoding or from a join token.
-    pub fn parse(text: &str) -> anyhow::Result<Invitation> {
-        if let Ok(token) = Identity::from_token(text) {
-            return Invitation::of_token(token).context("this token is not for a whole host: use it with `quorate node` or `quorate gateway`");
+    pub fn parse(text: &str) -> anyhow::Result<HostInvitation> {
+        if let Ok(token) = ProcessIdentity::from_token(text) {
+            return HostInvitation::of_token(token).context("this token is not for a whole host: use it with `quorate node` or `quorate gateway`");
         }
         let parse = || {
             let packed = BASE64_STANDARD_NO_PAD
@@ -196,17 +196,17 @@ impl Invitation {
 
     /// Replaces this host's certificates with those in these join credentials, if they are newer ones for the same node. Returns
     /// false if they are not.
-    pub fn renew(&self, layout: &Layout) -> anyhow::Result<bool> {
+    pub fn renew(&self, layout: &DataFolder) -> anyhow::Result<bool> {
         let PeerRole::Node(id) = &self.node.role else {
             return Ok(false);
         };
         let file = layout.node(id).join("identity");
-        let is_newer = Identity::load(&file).is_ok_and(|known| {
+        let is_newer = ProcessIdentity::load(&file).is_ok_and(|known| {
             known.generation < self.node.generation && known.root_pem() == self.node.root_pem()
         });
         if is_newer {
             // Save the node's identity last, so that an interrupted renewal can be repeated.
-            self.move_config(layout, id, &Identity::load(&file)?)?;
+            self.move_config(layout, id, &ProcessIdentity::load(&file)?)?;
             self.gateway
                 .save(&layout.gateway_identity(&self.node.map.region))?;
             self.node.save(&file)?;
@@ -215,8 +215,14 @@ impl Invitation {
     }
 
     /// Gives the host's configuration the node's new address wherever it has the old one. The operator's other settings stay.
-    fn move_config(&self, layout: &Layout, id: &NodeId, known: &Identity) -> anyhow::Result<()> {
-        let ip_in = |identity: &Identity| identity.map.node(id).map(|node| node.address.ip());
+    fn move_config(
+        &self,
+        layout: &DataFolder,
+        id: &NodeId,
+        known: &ProcessIdentity,
+    ) -> anyhow::Result<()> {
+        let ip_in =
+            |identity: &ProcessIdentity| identity.map.node(id).map(|node| node.address.ip());
         let moved = ip_in(known).zip(ip_in(&self.node));
         let Some((old, new)) = moved.filter(|(old, new)| old != new) else {
             return Ok(());
@@ -239,7 +245,7 @@ impl Invitation {
     }
 
     /// Sets this host up with the certificates and configuration in these join credentials.
-    pub fn accept(&self, layout: &Layout) -> anyhow::Result<()> {
+    pub fn accept(&self, layout: &DataFolder) -> anyhow::Result<()> {
         let PeerRole::Node(id) = &self.node.role else {
             bail!("the invitation names no node")
         };

@@ -35,13 +35,13 @@ const SYSTEM_FOLDER: &str = "/var/lib/quorate";
 
 /// A data folder.
 #[derive(Debug, Clone)]
-pub struct Layout {
+pub struct DataFolder {
     root: PathBuf,
 }
 
 /// The first access key.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Credentials {
+pub struct InitialAccessKey {
     /// AWS's access key id.
     pub access_key_id: String,
     /// Its secret.
@@ -50,7 +50,7 @@ pub struct Credentials {
 
 /// The record of a running `quorate up` or `quorate gateway`: its PID and addresses, for other commands to find it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Running {
+pub struct RunningProcess {
     /// The PID of the `quorate up` or `quorate gateway` process.
     pub pid: u32,
     /// Where its API listens.
@@ -71,13 +71,13 @@ pub struct Running {
     pub is_starting: bool,
     /// The TLS settings of its API listener.
     #[serde(default)]
-    pub tls: crate::tls::TlsOffer,
+    pub tls: crate::tls::ApiTlsSettings,
     /// The webhooks and forwarded services to which this gateway can deliver events and logs.
     #[serde(default)]
-    pub receivers: crate::receivers::Receivers,
+    pub receivers: crate::delivery_targets::DeliveryTargets,
 }
 
-impl Running {
+impl RunningProcess {
     /// Whether the recorded process is still running. Its record stays on disk after it exits.
     pub fn is_alive(&self) -> bool {
         // Also check the API port: after a reboot, another program may have this PID.
@@ -86,10 +86,10 @@ impl Running {
     }
 }
 
-impl Layout {
+impl DataFolder {
     /// The folder that was named, or the default: for root one that the engine account can reach, for others
     /// the XDG data folder.
-    pub fn new(named: Option<PathBuf>) -> anyhow::Result<Layout> {
+    pub fn new(named: Option<PathBuf>) -> anyhow::Result<DataFolder> {
         let root = match named {
             Some(root) => root,
             None if Uid::effective().is_root() => PathBuf::from(SYSTEM_FOLDER),
@@ -97,7 +97,7 @@ impl Layout {
         };
         let root = std::path::absolute(&root)
             .with_context(|| format!("cannot use the data folder {}", root.display()))?;
-        Ok(Layout { root })
+        Ok(DataFolder { root })
     }
 
     /// The path of the data folder.
@@ -265,7 +265,7 @@ impl Layout {
     }
 
     /// Reads the first access key.
-    pub fn credentials(&self) -> anyhow::Result<Credentials> {
+    pub fn credentials(&self) -> anyhow::Result<InitialAccessKey> {
         let path = self.root.join("credentials");
         let text = std::fs::read_to_string(&path).with_context(|| {
             format!(
@@ -277,19 +277,19 @@ impl Layout {
     }
 
     /// Writes the first access key, readable only by its owner.
-    pub fn save_credentials(&self, credentials: &Credentials) -> anyhow::Result<()> {
+    pub fn save_credentials(&self, credentials: &InitialAccessKey) -> anyhow::Result<()> {
         let text = serde_json::to_vec(credentials)?;
         Ok(write_secret(&self.root.join("credentials"), &text)?)
     }
 
     /// The record of the last `quorate up` or gateway process in this data folder. The process may have exited.
-    pub fn running(&self) -> Option<Running> {
+    pub fn running(&self) -> Option<RunningProcess> {
         let text = std::fs::read_to_string(self.root.join("up.json")).ok()?;
         serde_json::from_str(&text).ok()
     }
 
     /// Records this process's PID and addresses in the data folder, so that other commands can reach it.
-    pub fn save_running(&self, running: &Running) -> anyhow::Result<()> {
+    pub fn save_running(&self, running: &RunningProcess) -> anyhow::Result<()> {
         let path = self.root.join("up.json");
         write_secret(&path, &serde_json::to_vec(running)?)
             .with_context(|| format!("cannot write {}", path.display()))

@@ -7,22 +7,23 @@ use std::sync::Arc;
 use anyhow::ensure;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::Remote;
-use quorate_elasticache::exposure::CacheExposures;
+use quorate_control::RemoteCatalog;
+use quorate_elasticache::network_exposure::CacheNetworkExposure;
 use quorate_network::{
-    AddressRange, ExposingServices, GatewaySettings, HostSettings, Naming, NetworkStatus,
+    AddressRange, EndpointNaming, GatewaySettings, HostSettings, NetworkStatus,
+    ServicesWithEndpoints,
 };
-use quorate_rds::exposure::DatabaseExposures;
+use quorate_rds::network_exposure::DatabaseNetworkExposure;
 
 use crate::config::Config;
 use crate::config::validation::OWN_ADDRESSES_MAX;
 
 /// The services whose resources have endpoints.
-pub const EXPOSING_SERVICES: ExposingServices =
-    ExposingServices(&[&DatabaseExposures, &CacheExposures]);
+pub const EXPOSING_SERVICES: ServicesWithEndpoints =
+    ServicesWithEndpoints(&[&DatabaseNetworkExposure, &CacheNetworkExposure]);
 
 /// Reads the state of a region's floating addresses and security groups from its catalog's leader.
-pub async fn read_status(remote: &Arc<Remote>) -> anyhow::Result<NetworkStatus> {
+pub async fn read_status(remote: &Arc<RemoteCatalog>) -> anyhow::Result<NetworkStatus> {
     let (sessions, catalog) = (remote.sessions().await?, remote.catalog());
     Ok(NetworkStatus::read(
         catalog.current_view().await?,
@@ -106,14 +107,14 @@ impl Config {
     }
 
     /// The kind of host that the API reports for an endpoint without an address of its own.
-    pub fn naming(&self) -> Naming {
+    pub fn naming(&self) -> EndpointNaming {
         // `quorate host` lists the hosts' own addresses there, and none of those outlives its host.
         let is_of_one_host =
             |host: &String| host.parse::<IpAddr>().is_ok() && self.endpoint_names.contains(host);
         match &self.endpoint_host {
-            _ if self.delegated_dns_port.is_some() => Naming::Delegated,
-            Some(host) if !is_of_one_host(host) => Naming::Operator,
-            _ => Naming::Address,
+            _ if self.delegated_dns_port.is_some() => EndpointNaming::Delegated,
+            Some(host) if !is_of_one_host(host) => EndpointNaming::Operator,
+            _ => EndpointNaming::Address,
         }
     }
 }

@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 
-use quorate_aurora::mount::MOUNT_COMMAND;
+use quorate_aurora::mount_protocol::MOUNT_COMMAND;
 
 /// How long killed processes may take to disappear.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,7 +24,7 @@ pub struct EngineProcess {
 }
 
 /// A process and all its current descendants, parents first.
-pub fn family(root: i32) -> Vec<i32> {
+pub fn process_tree(root: i32) -> Vec<i32> {
     let mut children: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for entry in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
         let Some(pid) = entry
@@ -48,10 +48,10 @@ pub fn family(root: i32) -> Vec<i32> {
 }
 
 /// Signals a process and all its descendants, and repeats until no new descendant appears.
-pub fn signal_family(root: i32, signal: Signal) {
+pub fn signal_tree(root: i32, signal: Signal) {
     let mut reported = std::collections::BTreeSet::new();
     loop {
-        let fresh: Vec<i32> = family(root)
+        let fresh: Vec<i32> = process_tree(root)
             .into_iter()
             .filter(|pid| reported.insert(*pid))
             .collect();
@@ -65,10 +65,10 @@ pub fn signal_family(root: i32, signal: Signal) {
 }
 
 /// Kills a process and all below it, and waits until they are gone.
-pub fn kill_family(root: i32) -> bool {
+pub fn kill_tree(root: i32) -> bool {
     /// How long to wait for the top process to die before killing its children. It may be blocked on a stopped FUSE mount.
     const ROOT_WAIT: Duration = Duration::from_millis(100);
-    let members = family(root);
+    let members = process_tree(root);
     // Stop all processes first, so that none reacts to another's death, as when a host loses power.
     members.iter().for_each(|pid| send(*pid, Signal::SIGSTOP));
     // Kill the top process first, so that its sockets close promptly. The kernel closes them after freeing its memory, which
@@ -100,7 +100,7 @@ pub fn wait_gone(pids: &[i32]) -> bool {
 
 /// The PostgreSQL, MySQL and MariaDB servers below a node: their first process, and where their data lies.
 pub fn engines_below(node: i32) -> Vec<EngineProcess> {
-    family(node)
+    process_tree(node)
         .into_iter()
         .filter_map(|pid| {
             let line = std::fs::read(format!("/proc/{pid}/cmdline")).ok()?;
@@ -135,11 +135,11 @@ pub fn mounts_below(node: i32) -> Vec<i32> {
         let line = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         line.split(|b| *b == 0).nth(1) == Some(MOUNT_COMMAND.as_bytes())
     };
-    family(node).into_iter().filter(serves).collect()
+    process_tree(node).into_iter().filter(serves).collect()
 }
 
 /// Whether any process has this path, or one below it, among its command-line arguments.
-pub(crate) fn any_names(folder: &std::path::Path) -> bool {
+pub(crate) fn any_process_uses(folder: &std::path::Path) -> bool {
     let mut all = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     folder.exists()
         && all.any(|process| {
@@ -151,9 +151,9 @@ pub(crate) fn any_names(folder: &std::path::Path) -> bool {
 
 /// Kills a node whose data is about to be removed. A killed PostgreSQL would leave its shared memory behind for good, so it gets
 /// a short time for an immediate shutdown.
-pub fn discard_family(node: i32) -> bool {
+pub fn discard_tree(node: i32) -> bool {
     const SHUTDOWN_MAX: Duration = Duration::from_millis(500);
-    signal_family(node, Signal::SIGCONT);
+    signal_tree(node, Signal::SIGCONT);
     send(node, Signal::SIGSTOP);
     let mut servers = engines_below(node);
     servers.retain(|engine| {
@@ -166,7 +166,7 @@ pub fn discard_family(node: i32) -> bool {
     while servers.iter().any(|server| runs(server.pid)) && began.elapsed() < SHUTDOWN_MAX {
         std::thread::sleep(Duration::from_millis(2));
     }
-    kill_family(node)
+    kill_tree(node)
 }
 
 /// Whether a process exists and is not a zombie.

@@ -9,9 +9,9 @@ use rand::RngExt;
 
 use quorate_base::{NodeId, RegionName};
 use quorate_engines::make_open_dir;
-use quorate_region::{CertificateAuthority, Identity, NodeInfo, RegionMap, write_secret};
+use quorate_region::{CertificateAuthority, NodeInfo, ProcessIdentity, RegionMap, write_secret};
 
-use crate::layout::{Credentials, Layout};
+use crate::layout::{DataFolder, InitialAccessKey};
 
 /// The zones of a region that `up` lays out.
 const ZONES: [char; 3] = ['a', 'b', 'c'];
@@ -21,7 +21,7 @@ const PORT_TRIES: u32 = 200;
 
 /// Makes a region's folder with its CA and the identities of its nodes and of one gateway, if it is not there.
 pub fn ensure_region(
-    layout: &Layout,
+    layout: &DataFolder,
     region: &RegionName,
     ordinal: u8,
     nodes_per_zone: u32,
@@ -41,7 +41,7 @@ pub fn ensure_region(
     };
     create_region(layout, &map)?;
     for node in &map.nodes {
-        let identity = Identity::for_node(&load_ca(layout, region)?, &map, &node.id)?;
+        let identity = ProcessIdentity::for_node(&load_ca(layout, region)?, &map, &node.id)?;
         let folder = layout.node(&node.id);
         make_open_folder(&folder)?;
         identity.save(&folder.join("identity"))?;
@@ -60,7 +60,7 @@ pub fn local_node(ordinal: u8, id: &NodeId) -> anyhow::Result<NodeInfo> {
 }
 
 /// Creates a region's folder: its map of nodes, CA and gateway identity. The map is written last, to mark the folder as complete.
-pub fn create_region(layout: &Layout, map: &RegionMap) -> anyhow::Result<()> {
+pub fn create_region(layout: &DataFolder, map: &RegionMap) -> anyhow::Result<()> {
     ensure!(
         map.voters().count() == 3,
         "a region has three zones, with one voter each"
@@ -69,20 +69,20 @@ pub fn create_region(layout: &Layout, map: &RegionMap) -> anyhow::Result<()> {
     make_open_folder(&folder)?;
     let ca = CertificateAuthority::create(&map.region)?;
     write_secret(&layout.ca(&map.region), &serde_json::to_vec(&ca)?)?;
-    let gateway = Identity::for_gateway(&ca, map, "gateway-1")?;
+    let gateway = ProcessIdentity::for_gateway(&ca, map, "gateway-1")?;
     gateway.save(&layout.gateway_identity(&map.region))?;
     save_map(layout, map)
 }
 
 /// Atomically writes a region's map of nodes.
-pub fn save_map(layout: &Layout, map: &RegionMap) -> anyhow::Result<()> {
+pub fn save_map(layout: &DataFolder, map: &RegionMap) -> anyhow::Result<()> {
     let path = layout.region_map(&map.region);
     write_secret(&path, &serde_json::to_vec_pretty(map)?)
         .with_context(|| format!("cannot write {}", path.display()))
 }
 
 /// Reads an existing region's map of nodes.
-pub fn load_map(layout: &Layout, region: &RegionName) -> anyhow::Result<RegionMap> {
+pub fn load_map(layout: &DataFolder, region: &RegionName) -> anyhow::Result<RegionMap> {
     let path = layout.region_map(region);
     let text = std::fs::read_to_string(&path)
         .with_context(|| format!("there is no region {region} in {}", layout.root().display()))?;
@@ -90,7 +90,7 @@ pub fn load_map(layout: &Layout, region: &RegionName) -> anyhow::Result<RegionMa
 }
 
 /// Reads a region's CA, which only the host that made the region has.
-pub fn load_ca(layout: &Layout, region: &RegionName) -> anyhow::Result<CertificateAuthority> {
+pub fn load_ca(layout: &DataFolder, region: &RegionName) -> anyhow::Result<CertificateAuthority> {
     let path = layout.ca(region);
     let text = std::fs::read(&path).with_context(|| {
         format!(
@@ -102,7 +102,7 @@ pub fn load_ca(layout: &Layout, region: &RegionName) -> anyhow::Result<Certifica
 }
 
 /// Reads the installation's first access key, or generates it if it is missing.
-pub fn ensure_credentials(layout: &Layout) -> anyhow::Result<Credentials> {
+pub fn ensure_credentials(layout: &DataFolder) -> anyhow::Result<InitialAccessKey> {
     if let Ok(credentials) = layout.credentials() {
         return Ok(credentials);
     }

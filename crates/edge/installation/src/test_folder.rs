@@ -11,7 +11,7 @@ use anyhow::{Context, bail, ensure};
 use nix::fcntl::Flock;
 use nix::unistd::Uid;
 
-use crate::layout::Layout;
+use crate::layout::DataFolder;
 use crate::region_setup::make_open_folder;
 
 const MARK: &str = "for-tests";
@@ -20,10 +20,10 @@ const TEMPORARY_MAX: u32 = 256;
 
 /// The possible temporary data folders of test mode. Their names are fixed, so that commands find them, and the next start clears
 /// one whose process was killed.
-fn temporary_folders() -> impl Iterator<Item = Layout> {
+fn temporary_folders() -> impl Iterator<Item = DataFolder> {
     let name =
         |number| std::env::temp_dir().join(format!("quorate-{}-tests-{number}", Uid::effective()));
-    (1..=TEMPORARY_MAX).flat_map(move |number| Layout::new(Some(name(number))))
+    (1..=TEMPORARY_MAX).flat_map(move |number| DataFolder::new(Some(name(number))))
 }
 
 /// Whether a path is a real folder that this user owns. Other users can plant folders or symlinks under the predictable temporary
@@ -34,14 +34,14 @@ fn is_own(folder: &Path) -> bool {
 }
 
 /// Makes and locks an empty temporary folder.
-pub fn take_temporary() -> anyhow::Result<(Layout, Flock<File>)> {
+pub fn take_temporary() -> anyhow::Result<(DataFolder, Flock<File>)> {
     for layout in temporary_folders() {
         if fs::symlink_metadata(layout.root()).is_err() {
             make_open_folder(layout.root())?;
         }
         if is_own(layout.root())
             && let Ok(lock) = layout.take_lock()
-            && !crate::processes::any_names(&layout.root().join("regions"))
+            && !crate::processes::any_process_uses(&layout.root().join("regions"))
             && claim(&layout, true).is_ok()
         {
             empty(layout.root(), &["up.lock", MARK])?;
@@ -55,8 +55,8 @@ pub fn take_temporary() -> anyhow::Result<(Layout, Flock<File>)> {
 }
 
 /// The folder of this user's one temporary region.
-pub fn find_temporary() -> anyhow::Result<Layout> {
-    let runs = |layout: &Layout| {
+pub fn find_temporary() -> anyhow::Result<DataFolder> {
+    let runs = |layout: &DataFolder| {
         is_own(layout.root()) && layout.running().is_some_and(|running| running.is_alive())
     };
     match &temporary_folders().filter(runs).collect::<Vec<_>>()[..] {
@@ -78,7 +78,7 @@ pub fn find_temporary() -> anyhow::Result<Layout> {
 }
 
 /// Removes a temporary folder whose nodes have ended. The lock goes last, because the next start may take the name at once.
-pub fn remove_temporary(layout: &Layout) -> anyhow::Result<()> {
+pub fn remove_temporary(layout: &DataFolder) -> anyhow::Result<()> {
     empty(layout.root(), &["up.lock", MARK])?;
     fs::remove_file(layout.root().join(MARK))?;
     fs::remove_file(layout.lock())?;
@@ -89,7 +89,7 @@ pub fn remove_temporary(layout: &Layout) -> anyhow::Result<()> {
 }
 
 /// Refuses a test mode folder in normal mode, and the reverse. Marks a new folder that is used in test mode.
-pub fn claim(layout: &Layout, is_for_tests: bool) -> anyhow::Result<()> {
+pub fn claim(layout: &DataFolder, is_for_tests: bool) -> anyhow::Result<()> {
     let mark = layout.root().join(MARK);
     let name = layout.root().display();
     if mark.exists() {
@@ -109,7 +109,7 @@ pub fn claim(layout: &Layout, is_for_tests: bool) -> anyhow::Result<()> {
 
 /// Removes all resources from a test mode data folder, once its nodes have stopped. Identities, added engines and the users' own
 /// buckets stay.
-pub fn erase_resources(layout: &Layout) -> anyhow::Result<()> {
+pub fn erase_resources(layout: &DataFolder) -> anyhow::Result<()> {
     ensure!(
         layout.root().join(MARK).exists(),
         "{} is not a folder of test mode",

@@ -20,7 +20,7 @@ const RENEW_EVERY_MS_MAX: u64 = 30 * 86_400_000;
 /// A gateway's TLS settings, for the commands that do not read its configuration.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct TlsOffer {
+pub struct ApiTlsSettings {
     /// The name under which clients verify the gateway, if not its address.
     pub host: Option<String>,
     /// The operator's certificate.
@@ -31,7 +31,7 @@ pub struct TlsOffer {
     pub is_exposed: bool,
 }
 
-impl TlsOffer {
+impl ApiTlsSettings {
     /// The URL of the API, with TLS if that is asked for or required.
     pub fn url(&self, api: SocketAddr, wants_tls: bool) -> String {
         match &self.host {
@@ -129,9 +129,9 @@ impl Config {
     }
 
     /// The TLS settings of a gateway with this configuration.
-    pub fn tls_offer(&self) -> TlsOffer {
+    pub fn tls_offer(&self) -> ApiTlsSettings {
         let files = self.tls_certificate.clone().zip(self.tls_key.clone());
-        TlsOffer {
+        ApiTlsSettings {
             host: self
                 .tls_names
                 .iter()

@@ -15,19 +15,21 @@ use anyhow::{bail, ensure};
 use futures_util::future::join_all;
 use tokio::sync::Mutex;
 
-use quorate_archive::{Archive, ObjectName, Owner};
+use quorate_archive::{Archive, ObjectName, ObjectOwner};
 use quorate_base::{NodeId, RegionName, Revision};
-use quorate_control::{Catalog, CatalogError, Draft, Lease, NodeRecord, Replica, Stored, Txn};
-use quorate_installation::reach::GatewayRegion;
-use quorate_region::Identity;
-use quorate_region::transport::Router;
+use quorate_control::{
+    Catalog, CatalogDraft, CatalogError, CatalogReplica, Lease, NodeRecord, StoredRecord, Txn,
+};
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_region::ProcessIdentity;
+use quorate_region::transport::RpcRouter;
 
-use crate::audit;
-use crate::copy::{CatalogCopy, folder_of, name_of};
-use crate::history::ArchiveHistory;
-use crate::mount::{missing_mount, note_mount};
-use crate::progress::keep_progress;
-use crate::services::lasting;
+use crate::archive_mount::{missing_mount, note_mount};
+use crate::catalog_backup::{CatalogBackup, folder_of, name_of};
+use crate::missing_backups;
+use crate::services::drop_local_tables;
+use crate::timeline::CatalogTimeline;
+use crate::voter_progress::keep_progress;
 
 const FLUSH: &str = "recovery.flush";
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -55,19 +57,19 @@ pub struct CatalogArchiver {
     node: PathBuf,
     voters: Vec<NodeId>,
     region: RegionName,
-    first: ArchiveHistory,
+    first: CatalogTimeline,
     catalog: Catalog,
-    voter: Option<Arc<Replica>>,
+    voter: Option<Arc<CatalogReplica>>,
     archive: Archive,
-    state: Mutex<State>,
+    state: Mutex<ArchiverState>,
 }
 
 #[derive(Default)]
-struct State {
+struct ArchiverState {
     /// The id of the catalog timeline whose newest backup in the archive this process has verified as this region's own.
     confirmed: Option<u32>,
     /// The catalog's content as this process last backed it up to the archive.
-    stored: Draft,
+    stored: CatalogDraft,
     stored_at: Option<Instant>,
     checked_at: Option<Instant>,
     /// Whether the archive was empty, or older than the catalog, at the last check.
@@ -81,7 +83,7 @@ struct State {
 
 /// The catalog leader's view of the nodes that write to the archive. After any change in it, backups may be missing.
 #[derive(PartialEq)]
-struct Writers {
+struct ArchiveWriters {
     term: u64,
     history: u32,
     /// The revisions of the nodes' catalog records, which change whenever a node restarts.
@@ -95,12 +97,12 @@ impl CatalogArchiver {
     /// catalog backup is this region's own.
     pub fn new(
         node: &Path,
-        identity: &Identity,
+        identity: &ProcessIdentity,
         catalog: Catalog,
-        voter: Option<Arc<Replica>>,
+        voter: Option<Arc<CatalogReplica>>,
         archive: Archive,
     ) -> Arc<CatalogArchiver> {
-        archive.set_owner(Owner {
+        archive.set_owner(ObjectOwner {
             mark: None,
             owns: Err(String::from("the node has just started")),
         });
@@ -108,7 +110,7 @@ impl CatalogArchiver {
             node: node.to_owned(),
             voters: identity.map.voters().map(|it| it.id.clone()).collect(),
             region: identity.map.region.clone(),
-            first: ArchiveHistory::first(identity.root_pem()),
+            first: CatalogTimeline::first(identity.root_pem()),
             catalog,
             voter,
             archive,
@@ -117,7 +119,7 @@ impl CatalogArchiver {
     }
 
     /// Registers the RPC handler for [`flush`].
-    pub fn route(self: &Arc<Self>, router: &mut Router) {
+    pub fn route(self: &Arc<Self>, router: &mut RpcRouter) {
         let archiver = self.clone();
         router.on(FLUSH, move |_, (): ()| {
             let archiver = archiver.clone();
@@ -136,7 +138,7 @@ impl CatalogArchiver {
     }
 
     async fn audit_regularly(&self, lease: &Lease) {
-        let mut audited: Option<(Writers, Instant)> = None;
+        let mut audited: Option<(ArchiveWriters, Instant)> = None;
         loop {
             tokio::time::sleep(COPY_EVERY).await;
             let Some(writers) = self.writers() else {
@@ -162,26 +164,29 @@ impl CatalogArchiver {
     }
 
     async fn audit(&self, lease: &Lease) -> anyhow::Result<()> {
-        let missing = audit::find_missing(&self.archive, self.catalog.view()).await?;
+        let missing = missing_backups::find_missing(&self.archive, self.catalog.view()).await?;
         if !missing.is_empty() {
             // This node's whole archive may just have vanished. Force another check, against the other nodes' reports, before
             // anything else.
             self.state.lock().await.checked_at = None;
             self.step().await?;
-            audit::set_aside(&self.catalog, &missing).await?;
+            missing_backups::set_aside(&self.catalog, &missing).await?;
         }
-        audit::put_back(&self.archive, &self.catalog).await?;
-        lease.warn("missing-backups", audit::warning(self.catalog.view())?);
+        missing_backups::put_back(&self.archive, &self.catalog).await?;
+        lease.warn(
+            "missing-backups",
+            missing_backups::warning(self.catalog.view())?,
+        );
         Ok(())
     }
 
     /// The state of the nodes that write to the archive. None unless this node leads the catalog.
-    fn writers(&self) -> Option<Writers> {
+    fn writers(&self) -> Option<ArchiveWriters> {
         let sessions = self.voter.as_ref()?.sessions().ok()?;
         let all = || sessions.sessions.iter();
         let with_history =
             all().filter(|session| session.alive && !session.observed.contains_key(LACKS_HISTORY));
-        Some(Writers {
+        Some(ArchiveWriters {
             term: sessions.term,
             history: self.seen().ok()?.id,
             starts: all()
@@ -231,7 +236,7 @@ impl CatalogArchiver {
             .is_some_and(|voter| voter.sessions().is_ok())
     }
 
-    fn is_copy_due(&self, state: &State) -> bool {
+    fn is_copy_due(&self, state: &ArchiverState) -> bool {
         let Some(sessions) = self.voter.as_ref().and_then(|voter| voter.sessions().ok()) else {
             return false;
         };
@@ -243,13 +248,13 @@ impl CatalogArchiver {
             && state
                 .stored_at
                 .is_none_or(|at| at.elapsed() >= DEGRADED_COPY_EVERY))
-            || !lasting(Draft::of(self.catalog.view()))
+            || !drop_local_tables(CatalogDraft::of(self.catalog.view()))
                 .changes_since(&state.stored)
                 .is_empty()
     }
 
     /// Fails if the archive lacks the region's backups because it is not mounted, and else notes where it is.
-    fn check_mount(&self, state: &mut State, has_copies: bool) -> anyhow::Result<()> {
+    fn check_mount(&self, state: &mut ArchiverState, has_copies: bool) -> anyhow::Result<()> {
         let Some(path) = self.archive.local_path() else {
             return Ok(());
         };
@@ -266,8 +271,8 @@ impl CatalogArchiver {
     }
 
     /// The catalog record that tracks the region's catalog backups, from this node's local view; the initial one if there is none.
-    fn seen(&self) -> Result<ArchiveHistory, CatalogError> {
-        let stored = self.catalog.view().read(ArchiveHistory::ID)?;
+    fn seen(&self) -> Result<CatalogTimeline, CatalogError> {
+        let stored = self.catalog.view().read(CatalogTimeline::ID)?;
         Ok(stored.map_or_else(|| self.first.clone(), |stored| stored.record))
     }
 
@@ -280,14 +285,14 @@ impl CatalogArchiver {
             Ok(()) => Err(String::from("a new history has just begun")),
             Err(error) => Err(format!("{error:#}")),
         };
-        self.archive.set_owner(Owner {
+        self.archive.set_owner(ObjectOwner {
             mark: Some(history.id),
             owns,
         });
         done
     }
 
-    async fn check_and_copy(&self, state: &mut State) -> anyhow::Result<()> {
+    async fn check_and_copy(&self, state: &mut ArchiverState) -> anyhow::Result<()> {
         let seen = self.seen()?;
         let is_due = self.is_copy_due(state);
         let is_recent = state
@@ -304,7 +309,7 @@ impl CatalogArchiver {
             .await?;
         let stored = self
             .catalog
-            .read::<ArchiveHistory>(ArchiveHistory::ID)
+            .read::<CatalogTimeline>(CatalogTimeline::ID)
             .await?;
         let history = stored.as_ref().map_or(&self.first, |stored| &stored.record);
         ensure!(history.id == seen.id, "the history has changed meanwhile");
@@ -344,7 +349,7 @@ impl CatalogArchiver {
         if !is_due {
             return Ok(());
         }
-        self.archive.set_owner(Owner {
+        self.archive.set_owner(ObjectOwner {
             mark: Some(history.id),
             owns: Ok(history.owns.clone()),
         });
@@ -360,21 +365,21 @@ impl CatalogArchiver {
 
     async fn is_foreign(
         &self,
-        history: &ArchiveHistory,
+        history: &CatalogTimeline,
         newest: Option<&ObjectName>,
     ) -> anyhow::Result<bool> {
         let noted = name_of(&self.region, history)?;
         if newest != Some(&noted) {
             return Ok(newest > Some(&noted));
         }
-        let copy = CatalogCopy::fetch(&self.archive, &noted).await?;
+        let copy = CatalogBackup::fetch(&self.archive, &noted).await?;
         Ok(copy.is_some_and(|copy| copy.token != history.token))
     }
 
-    async fn fork(&self, history: &ArchiveHistory, why: &str) -> anyhow::Result<()> {
-        let before = Draft::of(self.catalog.view());
+    async fn fork(&self, history: &CatalogTimeline, why: &str) -> anyhow::Result<()> {
+        let before = CatalogDraft::of(self.catalog.view());
         let is_current = before
-            .read::<ArchiveHistory>(ArchiveHistory::ID)?
+            .read::<CatalogTimeline>(CatalogTimeline::ID)?
             .is_none_or(|seen| seen.id == history.id);
         if !self.leads() || !is_current {
             bail!("{why}");
@@ -390,9 +395,9 @@ impl CatalogArchiver {
     /// content.
     async fn store(
         &self,
-        stored: Option<Stored<ArchiveHistory>>,
+        stored: Option<StoredRecord<CatalogTimeline>>,
         newest: Option<&ObjectName>,
-    ) -> anyhow::Result<Draft> {
+    ) -> anyhow::Result<CatalogDraft> {
         let mut history = stored
             .as_ref()
             .map_or(&self.first, |stored| &stored.record)
@@ -401,16 +406,16 @@ impl CatalogArchiver {
             (history.copy, history.token) = (history.copy + 1, rand::random());
             let txn = match &stored {
                 Some(stored) => Txn::new().replace(stored, &history),
-                None => Txn::new().insert(ArchiveHistory::ID, &history),
+                None => Txn::new().insert(CatalogTimeline::ID, &history),
             };
             self.catalog.commit(txn).await?;
         }
         let name = name_of(&self.region, &history)?;
-        let catalog = lasting(Draft::of(self.catalog.view()));
+        let catalog = drop_local_tables(CatalogDraft::of(self.catalog.view()));
         let region = self.region.clone();
         let copied = catalog.clone();
         let bytes =
-            tokio::task::spawn_blocking(move || CatalogCopy::encode(region, &history, copied))
+            tokio::task::spawn_blocking(move || CatalogBackup::encode(region, &history, copied))
                 .await??;
         self.archive.store_bytes(&name, bytes.into()).await?;
         Ok(catalog)
@@ -433,9 +438,9 @@ pub async fn flush(region: &GatewayRegion) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::copy::tests::{NAME, RELEASED, archive_with, history};
+    use crate::catalog_backup::tests::{NAME, RELEASED, archive_with, history};
 
-    fn archiver(archive: &Archive, first: ArchiveHistory) -> CatalogArchiver {
+    fn archiver(archive: &Archive, first: CatalogTimeline) -> CatalogArchiver {
         CatalogArchiver {
             node: archive.local_path().unwrap().to_owned(),
             voters: Vec::new(),
@@ -483,7 +488,7 @@ mod tests {
                 .await
                 .unwrap();
             let seen = archiver.seen().unwrap();
-            let copies = CatalogCopy::newest(&archive).await.unwrap();
+            let copies = CatalogBackup::newest(&archive).await.unwrap();
             assert_eq!((seen.copy, seen.token), (10, copies[0].token));
         }
     }

@@ -10,9 +10,9 @@ pub async fn await_nodes(catalog: Catalog) {
     let has_started = |node: &str| {
         let keys = [
             key_of::<NodeRecord>(node),
-            key_of::<quorate_rds::model::Host>(node),
-            key_of::<quorate_elasticache::model::Host>(node),
-            key_of::<quorate_dynamodb::model::NodeHome>(node),
+            key_of::<quorate_rds::model::HostEngineList>(node),
+            key_of::<quorate_elasticache::model::HostEngineList>(node),
+            key_of::<quorate_dynamodb::model::NodeDataFolder>(node),
         ];
         keys.iter().all(|key| catalog.view().entry(key).is_some())
     };

@@ -11,16 +11,16 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use quorate_archive::{Archive, Keys, ObjectName};
+use quorate_archive::{Archive, ArchiveKeyProvider, ObjectName};
 use quorate_cipher::Key;
 use quorate_control::{
-    Catalog, CatalogError, Draft, Lease, NodeRecord, Record, Replica, Txn, View,
+    Catalog, CatalogDraft, CatalogError, CatalogReplica, Lease, NodeRecord, Record, Txn, View,
 };
 
-use crate::copy::{CatalogCopy, ROOT};
-use crate::key::ArchiveEncryption;
-use crate::objects::names;
-use crate::services::{Listed, SERVICES, listed};
+use crate::archive_key::ArchiveEncryption;
+use crate::backup_objects::names;
+use crate::catalog_backup::{CatalogBackup, ROOT};
+use crate::services::{ListedBackup, SERVICES, listed};
 
 const POLL_EVERY: Duration = Duration::from_secs(10);
 /// The longest backoff before retrying to encrypt old backups. It is long because requests to a bucket cost money.
@@ -62,7 +62,7 @@ impl RegionKeys {
     }
 }
 
-impl Keys for RegionKeys {
+impl ArchiveKeyProvider for RegionKeys {
     fn for_object(&self, name: &ObjectName) -> Result<Option<Key>, String> {
         self.choose(name.as_str())
             .map_err(|error| error.to_string())
@@ -74,7 +74,7 @@ impl Keys for RegionKeys {
 }
 
 /// Collects the archive's encryption keys from each catalog backup that the operator's key decrypts.
-pub fn keys_of_copies(copies: &[CatalogCopy], key: &Key) -> anyhow::Result<Vec<Key>> {
+pub fn keys_of_copies(copies: &[CatalogBackup], key: &Key) -> anyhow::Result<Vec<Key>> {
     let mut keys = Vec::new();
     for copy in copies.iter().filter(|copy| copy.opens_with(key)) {
         keys.extend(
@@ -98,7 +98,7 @@ impl Record for EncryptedBackups {
 
 /// Encrypts the backups of encrypted resources that were stored unencrypted: those of an older release, and those that an encrypted
 /// copy shares with its source. Works while `voter` leads the catalog, until the future is dropped.
-pub async fn encrypt_old_backups(archive: Archive, voter: Arc<Replica>, lease: Lease) {
+pub async fn encrypt_old_backups(archive: Archive, voter: Arc<CatalogReplica>, lease: Lease) {
     let catalog = voter.catalog();
     let mut settled_at = None;
     let mut failures = 0;
@@ -129,7 +129,7 @@ pub async fn encrypt_old_backups(archive: Archive, voter: Arc<Replica>, lease: L
 
 /// Makes one pass of encrypting old backups. True if nothing was left to encrypt.
 async fn pass(archive: &Archive, catalog: &Catalog, lease: &Lease) -> anyhow::Result<bool> {
-    let seen = Draft::of(catalog.view());
+    let seen = CatalogDraft::of(catalog.view());
     let key = RegionKeys(catalog.view().clone()).current()?;
     let before: EncryptedBackups = seen.read(ArchiveEncryption::ID)?.unwrap_or_default();
     let mut ciphered = EncryptedBackups::default();
@@ -169,7 +169,7 @@ async fn pass(archive: &Archive, catalog: &Catalog, lease: &Lease) -> anyhow::Re
 }
 
 /// A unique id for a backup. It includes the time, because a snapshot's name can be reused.
-fn identity_of(Listed { kind, backup, .. }: &Listed) -> String {
+fn identity_of(ListedBackup { kind, backup, .. }: &ListedBackup) -> String {
     let taken_at = if backup.earliest == backup.latest {
         backup.latest.0
     } else {
@@ -181,7 +181,7 @@ fn identity_of(Listed { kind, backup, .. }: &Listed) -> String {
 /// Encrypts a backup's objects. Returns whether all were already encrypted.
 async fn encrypt_backup(
     archive: &Archive,
-    listed: &Listed,
+    listed: &ListedBackup,
     key: &Key,
     lease: &Lease,
 ) -> anyhow::Result<bool> {
@@ -203,7 +203,7 @@ async fn encrypt_backup(
 #[cfg(test)]
 mod tests {
     use quorate_base::UnixMillis;
-    use quorate_control::Archived;
+    use quorate_control::ArchivedBackup;
 
     use super::*;
 
@@ -216,8 +216,8 @@ mod tests {
         let marks: EncryptedBackups = serde_json::from_str(r#"["instance/nightly/5"]"#).unwrap();
         for (at, is_marked) in [(5, true), (6, false)] {
             let backup =
-                Archived::snapshot("nightly", "a", UnixMillis(at), Default::default(), true);
-            let listed = Listed {
+                ArchivedBackup::snapshot("nightly", "a", UnixMillis(at), Default::default(), true);
+            let listed = ListedBackup {
                 kind: "instance",
                 backup,
                 service: SERVICES[0],

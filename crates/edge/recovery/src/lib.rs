@@ -3,31 +3,31 @@
 //! Owns the catalog's copies in the archive, their key, and the order of a recovery's steps. Must not know what a service's record
 //! means: each service has a hook.
 
+mod archive_key;
+mod archive_mount;
 mod archiver;
-mod audit;
 mod awaited_nodes;
-mod copy;
+mod backup_objects;
+mod catalog_backup;
 mod encryption;
-mod fence;
-mod history;
-mod key;
-mod mount;
-mod objects;
-mod progress;
+mod missing_backups;
+mod node_fencing;
 mod restore;
 mod scrub;
 mod services;
-mod survive;
+mod surviving_zone;
+mod timeline;
+mod voter_progress;
 
+pub use archive_key::{ArchiveKeyState, key_state, make_key_private, open_ca, protect, read_key};
 pub use archiver::{CatalogArchiver, flush};
 pub use awaited_nodes::await_nodes;
-pub use copy::{CatalogCopy, landmark_of};
+pub use backup_objects::{fetch_backup, verify_backup};
+pub use catalog_backup::{CatalogBackup, marker_folder_of};
 pub use encryption::{RegionKeys, encrypt_old_backups, keys_of_copies};
-pub use history::adopt;
-pub use key::{KeyState, close_key, key_state, open_ca, protect, read_key};
-pub use objects::{fetch_backup, verify_backup};
-pub use progress::await_current_voter;
-pub use restore::{Restoration, RestoreOptions, lay_out};
-pub use scrub::{ArchiveFindings, ArchiveScrub, SCRUB_METHOD};
-pub use services::{Listed, ResourceRecovery};
-pub use survive::Survival;
+pub use restore::{RegionRestoreState, RestoreOptions, recreate_regions};
+pub use scrub::{ArchiveScrub, ArchiveScrubResult, SCRUB_METHOD};
+pub use services::{ListedBackup, ResourceRecovery};
+pub use surviving_zone::SurvivingZoneRecovery;
+pub use timeline::adopt;
+pub use voter_progress::await_current_voter;

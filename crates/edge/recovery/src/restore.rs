@@ -13,27 +13,27 @@ use serde::{Deserialize, Serialize};
 use quorate_archive::Archive;
 use quorate_base::{NodeId, RegionName, UnixMillis};
 use quorate_cipher::{Cipher, Key};
-use quorate_control::{AwaitedNodes, DIRECTORY_ID, Draft, Endpoint, NodeRecord};
+use quorate_control::{AwaitedNodes, CatalogDraft, DIRECTORY_ID, Endpoint, NodeRecord};
 use quorate_floating::find_answering;
 use quorate_installation::config::Config;
 use quorate_installation::data_key::RootKeys;
 use quorate_installation::host::map_hosts;
-use quorate_installation::layout::Layout;
+use quorate_installation::layout::DataFolder;
 use quorate_installation::network::EXPOSING_SERVICES;
-use quorate_installation::reach::voters;
+use quorate_installation::region_clients::voters;
 use quorate_installation::region_setup::{
     local_node, make_open_folder, make_own_folder, parse_node, save_map,
 };
 use quorate_network::{ApiAddress, return_foreign_endpoints};
-use quorate_region::{Directory, PeerRole, RegionMap, write_secret};
+use quorate_region::{NodeDirectory, PeerRole, RegionMap, write_secret};
 
-use crate::copy::{CatalogCopy, choose_histories};
+use crate::archive_key::BootstrapSecrets;
+use crate::backup_objects::probe;
+use crate::catalog_backup::{CatalogBackup, choose_histories};
 use crate::encryption::keys_of_copies;
-use crate::fence::{GAP, issue, shut_out};
-use crate::history::ArchiveHistory;
-use crate::key::FounderSecrets;
-use crate::objects::probe;
-use crate::services::{ResourceRecovery, outlooks};
+use crate::node_fencing::{GAP, issue, revoke_tokens};
+use crate::services::{ResourceRecovery, expected_outcomes};
+use crate::timeline::CatalogTimeline;
 
 const STAGE: &str = "restoring";
 /// The entries that a data folder may contain and still count as empty for a restore.
@@ -68,7 +68,7 @@ pub struct RestoreOptions {
 
 /// The state of one region's restore from the archive, kept in its folder until all resources are restored.
 #[derive(Serialize, Deserialize)]
-pub struct Restoration {
+pub struct RegionRestoreState {
     /// The region that is being restored.
     pub region: RegionName,
     /// The timestamp of the catalog backup from which the region is restored.
@@ -87,7 +87,7 @@ pub struct Restoration {
 
 /// Takes the endpoints' servers away, and the addresses that the restored region lacks. Returns the resources that had those.
 fn reset_endpoints(
-    catalog: &mut Draft,
+    catalog: &mut CatalogDraft,
     options: &RestoreOptions,
 ) -> anyhow::Result<BTreeSet<String>> {
     catalog.change_all(|open: &mut Endpoint| {
@@ -103,7 +103,7 @@ fn reset_endpoints(
 
 /// Refuses a catalog whose floating addresses are still in use. The restored region would take one at the original's next failover,
 /// and with it the original's clients.
-async fn ensure_addresses_are_free(catalog: &Draft, config: &Config) -> anyhow::Result<()> {
+async fn ensure_addresses_are_free(catalog: &CatalogDraft, config: &Config) -> anyhow::Result<()> {
     const REMEDY: &str = "Stop the original, or give the restored region other floating_addresses";
     let pool = config.floating_pool();
     let of_endpoints = catalog.list::<Endpoint>()?.into_iter();
@@ -122,13 +122,13 @@ async fn ensure_addresses_are_free(catalog: &Draft, config: &Config) -> anyhow::
     }
 }
 
-fn note_of(layout: &Layout, region: &RegionName) -> PathBuf {
+fn note_of(layout: &DataFolder, region: &RegionName) -> PathBuf {
     layout.region(region).join("restoration.json")
 }
 
-impl Restoration {
+impl RegionRestoreState {
     /// The restores that were begun in a data folder, and have not ended.
-    pub fn unfinished(layout: &Layout) -> anyhow::Result<Vec<Restoration>> {
+    pub fn unfinished(layout: &DataFolder) -> anyhow::Result<Vec<RegionRestoreState>> {
         let notes = layout
             .regions()
             .into_iter()
@@ -138,28 +138,28 @@ impl Restoration {
     }
 
     /// Marks the restore as finished.
-    pub fn finish(&self, layout: &Layout) -> std::io::Result<()> {
+    pub fn finish(&self, layout: &DataFolder) -> std::io::Result<()> {
         std::fs::remove_file(note_of(layout, &self.region))
     }
 }
 
-struct Plan {
-    restoration: Restoration,
-    catalog: Draft,
-    office: FounderSecrets,
+struct RegionRestorePlan {
+    restoration: RegionRestoreState,
+    catalog: CatalogDraft,
+    office: BootstrapSecrets,
     map: RegionMap,
-    directory: Directory,
+    directory: NodeDirectory,
 }
 
 /// Recreates the regions whose backups the key decrypts, in an empty data folder. The archive is only read.
-pub async fn lay_out(
-    layout: &Layout,
+pub async fn recreate_regions(
+    layout: &DataFolder,
     archive: &Archive,
     options: &RestoreOptions,
 ) -> anyhow::Result<()> {
     let plans = plan_all(layout, archive, options).await;
     let plans = plans.map_err(|why| anyhow!("{why:#}. Nothing was changed"))?;
-    let stage = Layout::new(Some(layout.root().join(STAGE)))?;
+    let stage = DataFolder::new(Some(layout.root().join(STAGE)))?;
     make_open_folder(layout.root())?;
     let _lock = layout.take_lock()?;
     if stage.root().exists() {
@@ -182,7 +182,7 @@ pub async fn lay_out(
     Ok(root.sync_all()?)
 }
 
-fn ensure_empty(layout: &Layout, key: &Key) -> anyhow::Result<()> {
+fn ensure_empty(layout: &DataFolder, key: &Key) -> anyhow::Result<()> {
     if !layout.root().try_exists()? {
         return Ok(());
     }
@@ -200,7 +200,7 @@ fn ensure_empty(layout: &Layout, key: &Key) -> anyhow::Result<()> {
     }
     let own = layout.archive_key();
     ensure!(
-        !own.exists() || crate::key::read_key(&own)? == *key,
+        !own.exists() || crate::archive_key::read_key(&own)? == *key,
         "{} is another key",
         own.display()
     );
@@ -208,12 +208,12 @@ fn ensure_empty(layout: &Layout, key: &Key) -> anyhow::Result<()> {
 }
 
 async fn plan_all(
-    layout: &Layout,
+    layout: &DataFolder,
     archive: &Archive,
     options: &RestoreOptions,
-) -> anyhow::Result<Vec<Plan>> {
+) -> anyhow::Result<Vec<RegionRestorePlan>> {
     ensure_empty(layout, &options.key)?;
-    let mut copies = CatalogCopy::newest(archive).await?;
+    let mut copies = CatalogBackup::newest(archive).await?;
     copies.retain(|copy| copy.opens_with(&options.key));
     ensure!(
         !copies.is_empty(),
@@ -225,7 +225,7 @@ async fn plan_all(
     let mut plans = Vec::new();
     let mut damage = Vec::new();
     for (ordinal, copy) in (0..).zip(choose_histories(copies, &options.histories)?) {
-        let plan = Plan::of(&copy, ordinal, options)?;
+        let plan = RegionRestorePlan::of(&copy, ordinal, options)?;
         ensure_addresses_are_free(&plan.catalog, &options.config).await?;
         plans.push(plan);
     }
@@ -245,11 +245,15 @@ async fn plan_all(
     Ok(plans)
 }
 
-impl Plan {
-    fn of(copy: &CatalogCopy, ordinal: u8, options: &RestoreOptions) -> anyhow::Result<Plan> {
+impl RegionRestorePlan {
+    fn of(
+        copy: &CatalogBackup,
+        ordinal: u8,
+        options: &RestoreOptions,
+    ) -> anyhow::Result<RegionRestorePlan> {
         let mut catalog = copy.open(&options.key)?;
         let region = copy.region.clone();
-        let mut directory: Directory = catalog.read(DIRECTORY_ID)?.unwrap_or_default();
+        let mut directory: NodeDirectory = catalog.read(DIRECTORY_ID)?.unwrap_or_default();
         let former = catalog
             .list::<NodeRecord>()?
             .into_iter()
@@ -282,7 +286,7 @@ impl Plan {
                 && former.iter().all(|node| map.zones().contains(&node.zone())),
             "{region} needs its three former zones, with one voter each"
         );
-        shut_out(&mut directory, &former, GAP);
+        revoke_tokens(&mut directory, &former, GAP);
         directory.nodes = map
             .nodes
             .iter()
@@ -299,13 +303,14 @@ impl Plan {
             &AwaitedNodes(directory.nodes.keys().cloned().collect()),
         );
         let moved_endpoints = reset_endpoints(&mut catalog, options)?;
-        let history: Option<ArchiveHistory> = catalog.read(ArchiveHistory::ID)?;
+        let history: Option<CatalogTimeline> = catalog.read(CatalogTimeline::ID)?;
         history
             .context("the catalog's copy has no history")?
             .fork(&mut catalog, false)?;
-        let resources = outlooks(|service| service.restore(&mut catalog, UnixMillis::now()))?;
-        Ok(Plan {
-            restoration: Restoration {
+        let resources =
+            expected_outcomes(|service| service.restore(&mut catalog, UnixMillis::now()))?;
+        Ok(RegionRestorePlan {
+            restoration: RegionRestoreState {
                 region,
                 as_of: copy.written_at,
                 is_local: options.nodes.is_empty() && options.hosts.is_empty(),
@@ -313,14 +318,14 @@ impl Plan {
                 resources,
                 moved_endpoints,
             },
-            office: FounderSecrets::open(&catalog, &options.key)?,
+            office: BootstrapSecrets::open(&catalog, &options.key)?,
             catalog,
             map,
             directory,
         })
     }
 
-    async fn write(&self, layout: &Layout, root_keys: &RootKeys) -> anyhow::Result<()> {
+    async fn write(&self, layout: &DataFolder, root_keys: &RootKeys) -> anyhow::Result<()> {
         let ca = &self.office.ca;
         let map = &self.map;
         let region = &self.map.region;
@@ -353,7 +358,7 @@ impl Plan {
                 let founded = self
                     .catalog
                     .clone()
-                    .found(
+                    .bootstrap(
                         &log,
                         &Cipher::new(root_keys.data_key_of(&folder)?),
                         &voters(&founders),
@@ -372,11 +377,11 @@ impl Plan {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::copy::tests::{RELEASED, archive_with, fake_key};
+    use crate::catalog_backup::tests::{RELEASED, archive_with, fake_key};
 
     /// Plans a restore of the catalog backup fixture with test key number `key`. The data folder has one file, named `file`, that
     /// holds key 1.
-    async fn plan(key: u8, zones: &[char], file: &str) -> anyhow::Result<Vec<Plan>> {
+    async fn plan(key: u8, zones: &[char], file: &str) -> anyhow::Result<Vec<RegionRestorePlan>> {
         let (folder, archive) = archive_with(RELEASED).await;
         std::fs::write(folder.path().join(file), fake_key(1).reveal())?;
         let node = |zone| format!("us-east-1{zone}-1=127.0.0.1:0");
@@ -390,7 +395,7 @@ mod tests {
             config: Config::default(),
         };
         plan_all(
-            &Layout::new(Some(folder.path().into()))?,
+            &DataFolder::new(Some(folder.path().into()))?,
             &archive,
             &options,
         )
@@ -401,9 +406,9 @@ mod tests {
     async fn a_restore_shuts_the_former_nodes_out_and_owns_none_of_their_objects() {
         let plans = plan(1, &['a', 'b', 'c'], "archive.key").await.unwrap();
         let catalog = &plans[0].catalog;
-        let history: ArchiveHistory = catalog.read(ArchiveHistory::ID).unwrap().unwrap();
+        let history: CatalogTimeline = catalog.read(CatalogTimeline::ID).unwrap().unwrap();
         assert_eq!(history.owns, [Some(history.id)].into());
-        let directory: Directory = catalog.read(DIRECTORY_ID).unwrap().unwrap();
+        let directory: NodeDirectory = catalog.read(DIRECTORY_ID).unwrap().unwrap();
         let awaited: AwaitedNodes = catalog.read(AwaitedNodes::ID).unwrap().unwrap();
         assert_eq!(awaited.0.len(), 3);
         for node in awaited.0 {
@@ -431,7 +436,7 @@ mod tests {
         let resources = ["instance", "cluster", "table", "cache"]
             .map(|kind| serde_json::json!({"kind": kind, "id": "a", "as_of": 1, "source": "log"}));
         let stored = serde_json::json!({"region": "us-east-1", "as_of": 2, "is_local": true, "resources": resources});
-        let note = Restoration::deserialize(&stored).unwrap();
+        let note = RegionRestoreState::deserialize(&stored).unwrap();
         assert!(note.resources.iter().all(|it| it.service().is_some()));
         assert_eq!(serde_json::json!(note), stored);
     }

@@ -9,15 +9,15 @@ use serde::{Deserialize, Serialize};
 use quorate_archive::{Archive, ArchiveError, ObjectName};
 use quorate_base::{AccountId, RegionName, UnixMillis};
 use quorate_control::{
-    BackupDamage, Catalog, CatalogError, DamageRemedy, Draft, Lease, Record, Replica,
+    BackupDamage, Catalog, CatalogDraft, CatalogError, CatalogReplica, DamageRemedy, Lease, Record,
 };
-use quorate_region::transport::Router;
+use quorate_region::transport::RpcRouter;
 
-use crate::audit::{change, withdraw};
-use crate::objects::names;
-use crate::services::{Listed, listed};
+use crate::backup_objects::names;
+use crate::missing_backups::{change, withdraw};
+use crate::services::{ListedBackup, listed};
 
-/// The RPC method that verifies a resource's backups now. It takes the resource's kind and name, and returns [`ArchiveFindings`].
+/// The RPC method that verifies a resource's backups now. It takes the resource's kind and name, and returns [`ArchiveScrubResult`].
 pub const SCRUB_METHOD: &str = "recovery.scrub";
 
 /// The number of passes that read every object once. A bucket takes more, because reading it costs money.
@@ -40,7 +40,7 @@ impl Record for DamagedObject {
 
 /// The result of a scrub of backups.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct ArchiveFindings {
+pub struct ArchiveScrubResult {
     /// The number of backups that were read.
     pub backups: usize,
     /// A sentence for each backup that cannot be read, unless an earlier scrub has had it superseded.
@@ -64,12 +64,12 @@ pub struct ArchiveScrub {
 
 impl ArchiveScrub {
     /// Registers [`SCRUB_METHOD`].
-    pub fn route(&self, router: &mut Router) {
+    pub fn route(&self, router: &mut RpcRouter) {
         let scrub = self.clone();
         router.on(SCRUB_METHOD, move |_, (kind, name): (String, String)| {
             let scrub = scrub.clone();
             async move {
-                let is_own = |it: &Listed| it.kind == kind && it.backup.resource == name;
+                let is_own = |it: &ListedBackup| it.kind == kind && it.backup.resource == name;
                 scrub
                     .pass(is_own, |_| true)
                     .await
@@ -79,7 +79,7 @@ impl ArchiveScrub {
     }
 
     /// Verifies a share of the objects in each period, while `voter` leads the catalog. Runs until the future is dropped.
-    pub async fn run(self, voter: Arc<Replica>, lease: Lease, every_ms: u64) {
+    pub async fn run(self, voter: Arc<CatalogReplica>, lease: Lease, every_ms: u64) {
         let Some(first) = UnixMillis::now().0.checked_div(every_ms) else {
             return std::future::pending().await;
         };
@@ -110,7 +110,7 @@ impl ArchiveScrub {
     async fn routine_pass(
         &self,
         is_due: impl Fn(&ObjectName) -> bool,
-    ) -> anyhow::Result<ArchiveFindings> {
+    ) -> anyhow::Result<ArchiveScrubResult> {
         let findings = self.pass(|_| true, is_due).await?;
         if findings.warning().is_none() && !self.catalog.view().table::<DamagedObject>()?.is_empty()
         {
@@ -125,15 +125,15 @@ impl ArchiveScrub {
     /// Reads the due objects of the chosen backups, and those that are known to be damaged.
     async fn pass(
         &self,
-        is_chosen: impl Fn(&Listed) -> bool,
+        is_chosen: impl Fn(&ListedBackup) -> bool,
         is_due: impl Fn(&ObjectName) -> bool,
-    ) -> anyhow::Result<ArchiveFindings> {
+    ) -> anyhow::Result<ArchiveScrubResult> {
         let known = self.catalog.view().list::<DamagedObject>()?.into_iter();
         let known = BTreeMap::from_iter(known.map(|it| (it.id, it.record.is_superseded)));
         let is_due = |name: &ObjectName| is_due(name) || known.contains_key(name.as_str());
         // Snapshots share objects, and each is read only once.
-        let (mut findings, mut intact) = (ArchiveFindings::default(), BTreeSet::new());
-        for backup in listed(&Draft::of(self.catalog.view()))?
+        let (mut findings, mut intact) = (ArchiveScrubResult::default(), BTreeSet::new());
+        for backup in listed(&CatalogDraft::of(self.catalog.view()))?
             .into_iter()
             .filter(is_chosen)
         {
@@ -157,7 +157,7 @@ impl ArchiveScrub {
     /// The names of a backup's objects that are damaged or missing, with the reason.
     async fn damage_in(
         &self,
-        listed: &Listed,
+        listed: &ListedBackup,
         is_due: impl Fn(&ObjectName) -> bool,
         intact: &mut BTreeSet<ObjectName>,
     ) -> anyhow::Result<Vec<(String, String)>> {
@@ -203,13 +203,13 @@ impl ArchiveScrub {
     /// Has a backup's service mend it, once. False if the backup has expired while it was read.
     async fn report(
         &self,
-        listed: &Listed,
+        listed: &ListedBackup,
         name: &str,
         why: &str,
         is_known: bool,
     ) -> Result<bool, CatalogError> {
-        let has_it = |draft: &Draft| {
-            let is_same = |it: &Listed| {
+        let has_it = |draft: &CatalogDraft| {
+            let is_same = |it: &ListedBackup| {
                 let (now, then) = (&it.backup.objects, &listed.backup.objects);
                 let is_named = |names: &[String]| names.iter().any(|it| it == name);
                 now.manifest == then.manifest && is_named(&now.names) == is_named(&then.names)
@@ -219,7 +219,7 @@ impl ArchiveScrub {
                 backups.any(|it| it.backup.id == listed.backup.id && is_same(&it)),
             )
         };
-        if !has_it(&Draft::of(self.catalog.current_view().await?))? {
+        if !has_it(&CatalogDraft::of(self.catalog.current_view().await?))? {
             return Ok(false);
         }
         let damage = BackupDamage {
@@ -253,7 +253,7 @@ impl ArchiveScrub {
     }
 }
 
-impl ArchiveFindings {
+impl ArchiveScrubResult {
     fn warning(&self) -> Option<String> {
         let count = self.damaged.len() + self.superseded.len();
         let advice = if self.damaged.is_empty() {

@@ -3,30 +3,30 @@
 use serde::{Deserialize, Serialize};
 
 use quorate_control::{
-    Archived, AwaitedNodes, CatalogError, DiskStamp, Draft, Leaving, Link, Record, Recoverable,
-    RecoveryPlan, RestoreProgress,
+    ArchivedBackup, AwaitedNodes, CatalogDraft, CatalogError, DrainingNode, Record, RecoveryHooks,
+    RecoveryPlan, RegionLink, RestoreProgress, RollbackCounter,
 };
 
 use quorate_network::{FloatingAddress, HostSettings};
 
-use crate::key::ArchiveEncryption;
+use crate::archive_key::ArchiveEncryption;
 
-pub(crate) type Service = &'static dyn Recoverable;
+pub(crate) type RecoverableService = &'static dyn RecoveryHooks;
 
-pub(crate) const SERVICES: [Service; 4] = [
-    &quorate_rds::recovery::Instances,
-    &quorate_aurora::recovery::Clusters,
-    &quorate_dynamodb::recovery::Tables,
-    &quorate_elasticache::recovery::Caches,
+pub(crate) const SERVICES: [RecoverableService; 4] = [
+    &quorate_rds::recovery::InstanceDisasterRecovery,
+    &quorate_aurora::recovery::ClusterDisasterRecovery,
+    &quorate_dynamodb::recovery::TableDisasterRecovery,
+    &quorate_elasticache::recovery::CacheDisasterRecovery,
 ];
 
 /// Catalog tables that are not backed up, besides those that services list. A restored region must not resume an injected fault,
 /// nor contact the original's linked regions.
 const LOCAL_TABLES: [&str; 17] = [
-    DiskStamp::TABLE,
+    RollbackCounter::TABLE,
     AwaitedNodes::TABLE,
-    Leaving::TABLE,
-    Link::TABLE,
+    DrainingNode::TABLE,
+    RegionLink::TABLE,
     HostSettings::TABLE,
     FloatingAddress::TABLE,
     "region/gateway",
@@ -44,14 +44,14 @@ const LOCAL_TABLES: [&str; 17] = [
 
 /// One backup in an archive, with the kind of resource that it belongs to.
 #[derive(Serialize)]
-pub struct Listed {
+pub struct ListedBackup {
     /// The kind of resource that was backed up, as in `instance`.
     pub kind: &'static str,
     /// The backup's name, restorable times and archive objects.
     #[serde(flatten)]
-    pub backup: Archived,
+    pub backup: ArchivedBackup,
     #[serde(skip)]
-    pub(crate) service: Service,
+    pub(crate) service: RecoverableService,
 }
 
 /// One resource's expected recovery outcome, with its kind.
@@ -65,14 +65,14 @@ pub struct ResourceRecovery {
 }
 
 impl ResourceRecovery {
-    pub(crate) fn service(&self) -> Option<Service> {
+    pub(crate) fn service(&self) -> Option<RecoverableService> {
         SERVICES
             .into_iter()
             .find(|service| service.kind() == self.kind)
     }
 
     /// The resource's recovery progress.
-    pub fn progress(&self, catalog: &Draft) -> Result<RestoreProgress, CatalogError> {
+    pub fn progress(&self, catalog: &CatalogDraft) -> Result<RestoreProgress, CatalogError> {
         let unknown = Ok(RestoreProgress::Failed(None));
         self.service()
             .map_or(unknown, |service| service.progress(catalog, &self.fate.id))
@@ -80,8 +80,8 @@ impl ResourceRecovery {
 }
 
 /// Runs one recovery step for each service, and collects the expected outcome of each resource.
-pub(crate) fn outlooks(
-    mut step: impl FnMut(Service) -> Result<Vec<RecoveryPlan>, CatalogError>,
+pub(crate) fn expected_outcomes(
+    mut step: impl FnMut(RecoverableService) -> Result<Vec<RecoveryPlan>, CatalogError>,
 ) -> Result<Vec<ResourceRecovery>, CatalogError> {
     let mut all = Vec::new();
     for service in SERVICES {
@@ -95,14 +95,14 @@ pub(crate) fn outlooks(
 }
 
 /// Removes from a catalog the tables that are not backed up.
-pub(crate) fn lasting(mut catalog: Draft) -> Draft {
+pub(crate) fn drop_local_tables(mut catalog: CatalogDraft) -> CatalogDraft {
     catalog.drop_tables(&LOCAL_TABLES);
-    catalog.drop_tables(&SERVICES.map(Recoverable::local_tables).concat());
+    catalog.drop_tables(&SERVICES.map(RecoveryHooks::local_tables).concat());
     catalog
 }
 
 /// The tables of a catalog that describe the resources' backups in the archive.
-pub(crate) fn backups_of(mut catalog: Draft) -> Result<Draft, CatalogError> {
+pub(crate) fn backups_of(mut catalog: CatalogDraft) -> Result<CatalogDraft, CatalogError> {
     if catalog
         .read::<ArchiveEncryption>(ArchiveEncryption::ID)?
         .is_some()
@@ -111,7 +111,7 @@ pub(crate) fn backups_of(mut catalog: Draft) -> Result<Draft, CatalogError> {
             .iter()
             .try_for_each(|service| service.redact_encrypted(&mut catalog))?;
     }
-    catalog.keep_tables(&SERVICES.map(Recoverable::backup_tables).concat());
+    catalog.keep_tables(&SERVICES.map(RecoveryHooks::backup_tables).concat());
     SERVICES
         .iter()
         .try_for_each(|service| service.redact(&mut catalog))?;
@@ -119,11 +119,11 @@ pub(crate) fn backups_of(mut catalog: Draft) -> Result<Draft, CatalogError> {
 }
 
 /// The backups that a catalog describes.
-pub(crate) fn listed(catalog: &Draft) -> Result<Vec<Listed>, CatalogError> {
+pub(crate) fn listed(catalog: &CatalogDraft) -> Result<Vec<ListedBackup>, CatalogError> {
     let mut all = Vec::new();
     for service in SERVICES {
         let rows = service.archived(catalog)?.into_iter();
-        all.extend(rows.map(|backup| Listed {
+        all.extend(rows.map(|backup| ListedBackup {
             kind: service.kind(),
             backup,
             service,

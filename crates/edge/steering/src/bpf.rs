@@ -27,7 +27,7 @@ const ATTACH_SK_LOOKUP: u32 = 36;
 const ENTRIES_MAX: u32 = 4_096;
 
 #[repr(C)]
-struct MapCreate {
+struct BpfMapCreateAttr {
     map_type: u32,
     key_size: u32,
     value_size: u32,
@@ -36,7 +36,7 @@ struct MapCreate {
 }
 
 #[repr(C)]
-struct MapElement {
+struct BpfMapElementAttr {
     map: u32,
     _gap: u32,
     key: u64,
@@ -45,7 +45,7 @@ struct MapElement {
 }
 
 #[repr(C)]
-struct ProgramLoad {
+struct BpfProgramLoadAttr {
     program_type: u32,
     instruction_count: u32,
     instructions: u64,
@@ -61,7 +61,7 @@ struct ProgramLoad {
 }
 
 #[repr(C)]
-struct LinkCreate {
+struct BpfLinkCreateAttr {
     program: u32,
     target: u32,
     attach_type: u32,
@@ -70,19 +70,19 @@ struct LinkCreate {
 
 /// The BPF map's key: an IP address in network byte order, and a port in host byte order. The other family's address is zero.
 #[repr(C)]
-struct Key {
+struct BpfMapKey {
     v4: [u8; 4],
     v6: [u8; 16],
     port: u32,
 }
 
-impl From<SocketAddr> for Key {
-    fn from(address: SocketAddr) -> Key {
+impl From<SocketAddr> for BpfMapKey {
+    fn from(address: SocketAddr) -> BpfMapKey {
         let (v4, v6) = match address.ip() {
             IpAddr::V4(ip) => (ip.octets(), [0; 16]),
             IpAddr::V6(ip) => ([0; 4], ip.octets()),
         };
-        Key {
+        BpfMapKey {
             v4,
             v6,
             port: address.port().into(),
@@ -93,7 +93,7 @@ impl From<SocketAddr> for Key {
 /// One instruction, as `struct bpf_insn` has it.
 #[repr(C)]
 #[derive(Clone, Copy)]
-struct Instruction {
+struct BpfInstruction {
     code: u8,
     /// The destination register in the low four bits, and the source register in the high four.
     registers: u8,
@@ -101,8 +101,8 @@ struct Instruction {
     value: i32,
 }
 
-const fn op(code: u8, to: u8, from: u8, offset: i16, value: i32) -> Instruction {
-    Instruction {
+const fn op(code: u8, to: u8, from: u8, offset: i16, value: i32) -> BpfInstruction {
+    BpfInstruction {
         code,
         registers: to | (from << 4),
         offset,
@@ -124,14 +124,14 @@ const IS_MAP: u8 = 1;
 const LOOK_UP: i32 = 1;
 const RELEASE: i32 = 86;
 const ASSIGN: i32 = 124;
-/// The offset in `struct bpf_sk_lookup` of `local_ip4`, `local_ip6` and `local_port`, which lie there as in a [`Key`].
+/// The offset in `struct bpf_sk_lookup` of `local_ip4`, `local_ip6` and `local_port`, which lie there as in a [`BpfMapKey`].
 const LOCAL: i16 = 40;
 const KEY_BYTES: i16 = 24;
 const PASS: i32 = 1;
 
 /// The BPF program: it looks up a new connection's destination address in the map, and assigns the connection to the socket
 /// found.
-fn program(map: RawFd) -> Vec<Instruction> {
+fn program(map: RawFd) -> Vec<BpfInstruction> {
     let mut program = vec![op(COPY, 6, 1, 0, 0)];
     for word in (0..KEY_BYTES).step_by(4) {
         program.push(op(LOAD_WORD, 2, 6, LOCAL + word, 0));
@@ -188,9 +188,9 @@ fn address_of<T>(value: &T) -> u64 {
 
 /// The map from addresses to listening sockets.
 pub(super) fn make_map() -> io::Result<OwnedFd> {
-    let attributes = MapCreate {
+    let attributes = BpfMapCreateAttr {
         map_type: MAP_TYPE_SOCKHASH,
-        key_size: size::<Key>(),
+        key_size: size::<BpfMapKey>(),
         value_size: size::<u64>(),
         max_entries: ENTRIES_MAX,
         map_flags: 0,
@@ -201,7 +201,7 @@ pub(super) fn make_map() -> io::Result<OwnedFd> {
 pub(super) fn load_program(map: BorrowedFd<'_>) -> io::Result<OwnedFd> {
     let instructions = program(map.as_raw_fd());
     let license = c"Apache-2.0";
-    let attributes = ProgramLoad {
+    let attributes = BpfProgramLoadAttr {
         program_type: PROG_TYPE_SK_LOOKUP,
         instruction_count: u32::try_from(instructions.len()).map_err(io::Error::other)?,
         instructions: instructions.as_ptr().addr() as u64,
@@ -221,7 +221,7 @@ pub(super) fn load_program(map: BorrowedFd<'_>) -> io::Result<OwnedFd> {
 
 /// Attaches the BPF program to a network namespace. It stays attached until the returned descriptor is closed.
 pub(super) fn attach(program: BorrowedFd<'_>, network: BorrowedFd<'_>) -> io::Result<OwnedFd> {
-    let attributes = LinkCreate {
+    let attributes = BpfLinkCreateAttr {
         program: raw(program),
         target: raw(network),
         attach_type: ATTACH_SK_LOOKUP,
@@ -231,8 +231,8 @@ pub(super) fn attach(program: BorrowedFd<'_>, network: BorrowedFd<'_>) -> io::Re
 }
 
 /// Runs a `bpf(2)` command on one map element. `value` is None for commands that take no value.
-fn element(map: BorrowedFd<'_>, key: &Key, value: Option<&mut u64>) -> MapElement {
-    MapElement {
+fn element(map: BorrowedFd<'_>, key: &BpfMapKey, value: Option<&mut u64>) -> BpfMapElementAttr {
+    BpfMapElementAttr {
         map: raw(map),
         _gap: 0,
         key: address_of(key),

@@ -21,7 +21,9 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
 
 pub use listener::find_listener;
-pub use sockets::{Connection, Owner, all_connections, connections, cut, listening_addresses};
+pub use sockets::{
+    SocketOwner, TcpConnection, all_connections, connections, cut, listening_addresses,
+};
 
 /// Timeout for each step of the startup self-test, which normally completes at once.
 const TRIAL: Duration = Duration::from_secs(2);
@@ -46,7 +48,7 @@ impl Steering {
             _link: bpf::attach(program.as_fd(), network.as_fd())?,
             map,
         };
-        steering.try_out()?;
+        steering.self_test()?;
         Ok(steering)
     }
 
@@ -54,7 +56,7 @@ impl Steering {
     ///
     /// # Errors
     /// The kernel's error, as for a socket that is not listening.
-    pub fn lead(&self, at: SocketAddr, listener: BorrowedFd<'_>) -> io::Result<()> {
+    pub fn steer(&self, at: SocketAddr, listener: BorrowedFd<'_>) -> io::Result<()> {
         bpf::insert(self.map.as_fd(), at, listener)
     }
 
@@ -71,16 +73,16 @@ impl Steering {
 
     /// Whether new connections to `at` are steered to a socket in the BPF map. False once that socket's server has exited.
     #[must_use]
-    pub fn leads(&self, at: SocketAddr) -> bool {
+    pub fn is_steered(&self, at: SocketAddr) -> bool {
         bpf::has(self.map.as_fd(), at)
     }
 
     /// Self-test: a connection to one listener must be steered to another, and must end when it is cut.
-    fn try_out(&self) -> io::Result<()> {
+    fn self_test(&self) -> io::Result<()> {
         let passed_by = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let server = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let at = passed_by.local_addr()?;
-        self.lead(at, server.as_fd())?;
+        self.steer(at, server.as_fd())?;
         let mut client = TcpStream::connect_timeout(&at, TRIAL)?;
         client.set_read_timeout(Some(TRIAL))?;
         server.set_nonblocking(true)?;

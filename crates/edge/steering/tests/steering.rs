@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsFd;
 use std::time::Duration;
 
-use quorate_steering::{Owner, Steering, connections, cut, find_listener};
+use quorate_steering::{SocketOwner, Steering, connections, cut, find_listener};
 
 const DEADLINE: Duration = Duration::from_secs(10);
 
@@ -57,9 +57,9 @@ fn connections_are_led_until_they_are_released_or_the_server_ends() {
         says(&relay, 1);
         assert_eq!(heard(client), 1);
         let found = find_listener(its_own).unwrap().unwrap();
-        steering.lead(at, found.as_fd()).unwrap();
+        steering.steer(at, found.as_fd()).unwrap();
         drop(found);
-        assert!(steering.leads(at));
+        assert!(steering.is_steered(at));
         let client = connect(at);
         says(&server, 2);
         assert_eq!(heard(client), 2);
@@ -69,7 +69,7 @@ fn connections_are_led_until_they_are_released_or_the_server_ends() {
         }
     }
     drop(server);
-    assert!(!steering.leads(at));
+    assert!(!steering.is_steered(at));
     let client = connect(at);
     says(&relay, 3);
     assert_eq!(heard(client), 3);
@@ -81,13 +81,13 @@ fn a_connection_is_cut_whatever_its_server_does() {
     let Some(steering) = steering() else { return };
     let (_relay, at) = listen();
     let (server, _) = listen();
-    steering.lead(at, server.as_fd()).unwrap();
+    steering.steer(at, server.as_fd()).unwrap();
     let mut clients = [connect(at), connect(at)];
     // One connection is accepted but ignored by its server, and another is still in the accept queue.
     let _taken = server.accept().unwrap();
     let standing = connections(at).unwrap();
     assert_eq!(standing.len(), 2);
-    assert!(standing.iter().any(|c| c.owner == Owner::Nobody));
+    assert!(standing.iter().any(|c| c.owner == SocketOwner::Nobody));
     for connection in &standing {
         cut(connection).unwrap();
         cut(connection).unwrap();
@@ -104,7 +104,7 @@ fn nothing_stays_once_it_is_dropped() {
     let Some(steering) = steering() else { return };
     let (relay, at) = listen();
     let (server, _) = listen();
-    steering.lead(at, server.as_fd()).unwrap();
+    steering.steer(at, server.as_fd()).unwrap();
     drop(steering);
     let client = connect(at);
     says(&relay, 1);

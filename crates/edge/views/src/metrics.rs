@@ -6,7 +6,7 @@ mod cloudwatch;
 mod disks;
 mod dynamodb;
 mod health;
-mod protection;
+mod redundancy_events;
 mod resources;
 
 use std::collections::BTreeMap;
@@ -16,19 +16,19 @@ use std::time::{Duration, Instant};
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_cloudwatch::MetricHistory;
-use quorate_control::Remote;
-use quorate_dynamodb::api::Counters;
-use quorate_dynamodb::survey::Surveyor;
+use quorate_control::RemoteCatalog;
+use quorate_dynamodb::api::ApiCallCounters;
+use quorate_dynamodb::status_report::TableStatusCollector;
 use quorate_gateway::front_door::MetricsPage;
 use quorate_gateway::relay::Relay;
-use quorate_metrics::Batch;
+use quorate_metrics::MetricBatch;
 
-use crate::metrics::health::Samples;
+use crate::metrics::health::HealthSamples;
 use crate::status::{NodeStatus, RegionStatus, ResourceStatus, region_status};
 
 pub use cloudwatch::record_status;
 pub use disks::{report_disk, report_retired};
-pub use resources::Resource;
+pub use resources::ResourceHealth;
 
 /// The interval at which the metrics page refreshes a region's status from the catalog's leader.
 const REFRESH_EVERY: Duration = Duration::from_secs(5);
@@ -37,20 +37,20 @@ const REFRESH_EVERY: Duration = Duration::from_secs(5);
 const READ_WITHIN: Duration = Duration::from_secs(90);
 
 /// The gateway's Prometheus metrics page, with the counters and cached region statuses that it is rendered from.
-pub struct Metrics {
+pub struct PrometheusPage {
     relay: Relay,
-    counters: Arc<Counters>,
+    counters: Arc<ApiCallCounters>,
     regions: Mutex<BTreeMap<RegionName, RegionStatus>>,
-    health: Mutex<BTreeMap<RegionName, Samples>>,
-    newest: Mutex<BTreeMap<RegionName, Batch>>,
+    health: Mutex<BTreeMap<RegionName, HealthSamples>>,
+    newest: Mutex<BTreeMap<RegionName, MetricBatch>>,
     /// When the metrics page was last scraped; none before the first scrape.
     read_at: Mutex<Option<Instant>>,
 }
 
-impl Metrics {
+impl PrometheusPage {
     /// Creates the gateway's Prometheus metrics page, with no region added yet.
-    pub fn new(relay: Relay, counters: Arc<Counters>) -> Metrics {
-        Metrics {
+    pub fn new(relay: Relay, counters: Arc<ApiCallCounters>) -> PrometheusPage {
+        PrometheusPage {
             relay,
             counters,
             regions: Mutex::default(),
@@ -64,21 +64,21 @@ impl Metrics {
     pub async fn follow(
         self: Arc<Self>,
         region: RegionName,
-        remote: Arc<Remote>,
-        surveyor: Surveyor,
+        remote: Arc<RemoteCatalog>,
+        surveyor: TableStatusCollector,
         history: Arc<MetricHistory>,
     ) {
         loop {
             let surveyor = self.is_read().then_some(&surveyor);
             let seen = async {
                 let status = region_status(&region, &remote, surveyor).await?;
-                anyhow::Ok((Samples::gather(&status, &remote).await?, status))
+                anyhow::Ok((HealthSamples::gather(&status, &remote).await?, status))
             };
             match seen.await {
                 Ok((samples, status)) => self.take(&region, samples, Some(status)),
                 Err(error) => {
                     tracing::debug!(%region, %error, "the metrics page shows the catalog as down");
-                    self.take(&region, Samples::unanswered(), None);
+                    self.take(&region, HealthSamples::unanswered(), None);
                 }
             }
             self.take_newest(&region, &history).await;
@@ -87,7 +87,7 @@ impl Metrics {
     }
 }
 
-impl Metrics {
+impl PrometheusPage {
     /// Whether the metrics page was scraped recently. Only then are nodes queried about their DynamoDB partitions.
     fn is_read(&self) -> bool {
         let read_at = self.read_at.lock().expect("no holder of the lock panics");
@@ -97,7 +97,7 @@ impl Metrics {
     async fn take_newest(&self, region: &RegionName, history: &MetricHistory) {
         let since_s =
             UnixMillis::now().seconds() - 2 * history.recorder.minute_s() - history.delay_s();
-        let mut newest = Batch::default();
+        let mut newest = MetricBatch::default();
         if self.is_read() {
             match tokio::time::timeout(REFRESH_EVERY / 5, history.newest("AWS/", since_s)).await {
                 Ok(Ok(found)) => newest = found,
@@ -113,7 +113,7 @@ impl Metrics {
     }
 
     /// Stores a region's latest samples and status. Without a new status, the old one is removed instead of served stale.
-    fn take(&self, region: &RegionName, samples: Samples, status: Option<RegionStatus>) {
+    fn take(&self, region: &RegionName, samples: HealthSamples, status: Option<RegionStatus>) {
         let health = self.health.lock();
         health
             .expect("no holder of the lock panics")
@@ -126,7 +126,7 @@ impl Metrics {
     }
 }
 
-impl Metrics {
+impl PrometheusPage {
     /// Renders the metrics page. The call counts as a scrape only if `is_interested`, since a scrape makes the gateway query all
     /// DynamoDB partitions.
     pub fn page(&self, is_interested: bool) -> String {
@@ -150,7 +150,7 @@ impl Metrics {
     }
 }
 
-impl MetricsPage for Metrics {
+impl MetricsPage for PrometheusPage {
     fn render(&self) -> String {
         self.page(true)
     }
@@ -249,9 +249,9 @@ fn region_families(page: &mut String, regions: &BTreeMap<RegionName, RegionStatu
 }
 
 /// Extracts one metric from a member's status, if it has it.
-type Pick = fn(&ResourceStatus) -> Option<u64>;
+type MemberMetricFn = fn(&ResourceStatus) -> Option<u64>;
 
-const MEMBER_FAMILIES: [(&str, &str, Pick); 5] = [
+const MEMBER_FAMILIES: [(&str, &str, MemberMetricFn); 5] = [
     (
         "member_in_sync",
         "Whether a standby, a reader or a cache's replica runs and could take over.",

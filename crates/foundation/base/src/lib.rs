@@ -4,20 +4,22 @@
 
 mod arn;
 mod backoff;
-mod boxed;
+mod boxed_future;
 mod epoch;
+mod maintenance_window;
 mod names;
 mod port;
 mod random_id;
 mod time;
-mod window;
 
 pub use arn::{AccountId, Arn};
 pub use backoff::Backoff;
-pub use boxed::Boxed;
+pub use boxed_future::BoxedFuture;
 pub use epoch::{Epoch, Revision};
+pub use maintenance_window::{
+    BackupWindowHour, InvalidWindow, check_windows, daily_window_began, is_within_window,
+};
 pub use names::{NameError, NodeId, RegionName, ZoneName};
 pub use port::reserve_loopback_port;
 pub use random_id::new_uuid;
 pub use time::UnixMillis;
-pub use window::{WindowFault, WindowHour, check_windows, daily_window_began, is_within_window};

@@ -23,15 +23,15 @@ const COUNTER_END: usize = 16;
 /// Maximum cached AES keys, one for each salt. A store uses a new salt at each start, and after every 16 million messages.
 const CACHED_KEYS_MAX: usize = 4_096;
 
-pub(crate) type Trailer = [u8; TRAILER_BYTES];
+pub(crate) type CiphertextTrailer = [u8; TRAILER_BYTES];
 
 /// Encrypts and decrypts messages with one key. Cheap to clone.
 ///
 /// Each message has a `context`, such as the key of its row. It is not stored, and the message decrypts only with it.
 #[derive(Clone)]
-pub struct Cipher(Arc<Inner>);
+pub struct Cipher(Arc<CipherState>);
 
-struct Inner {
+struct CipherState {
     key: Key,
     first: u128,
     encrypted: AtomicU64,
@@ -42,7 +42,7 @@ impl Cipher {
     /// The cipher of a key.
     #[must_use]
     pub fn new(key: Key) -> Cipher {
-        Cipher(Arc::new(Inner {
+        Cipher(Arc::new(CipherState {
             key,
             first: rand::random(),
             encrypted: AtomicU64::new(0),
@@ -79,7 +79,7 @@ impl Cipher {
         write: impl FnOnce(&mut Vec<u8>),
     ) {
         let from = out.len();
-        out.extend_from_slice(&Trailer::default());
+        out.extend_from_slice(&CiphertextTrailer::default());
         write(out);
         let (trailer, message) = out[from..].split_at_mut(TRAILER_BYTES);
         trailer.copy_from_slice(&self.encrypt_in_place(context, message));
@@ -99,7 +99,7 @@ impl Cipher {
         Ok(message)
     }
 
-    pub(crate) fn encrypt_in_place(&self, context: &[u8], message: &mut [u8]) -> Trailer {
+    pub(crate) fn encrypt_in_place(&self, context: &[u8], message: &mut [u8]) -> CiphertextTrailer {
         let number = self
             .0
             .first
@@ -121,7 +121,7 @@ impl Cipher {
     pub(crate) fn decrypt_in_place(
         &self,
         context: &[u8],
-        trailer: &Trailer,
+        trailer: &CiphertextTrailer,
         message: &mut [u8],
     ) -> Result<(), EncryptionError> {
         let tag = Tag::from(*trailer.last_chunk().expect("a trailer ends with its tag"));
@@ -135,7 +135,7 @@ impl Cipher {
         opened.map(drop).map_err(|_| EncryptionError::DoesNotOpen)
     }
 
-    fn key_of(&self, trailer: &Trailer) -> Arc<LessSafeKey> {
+    fn key_of(&self, trailer: &CiphertextTrailer) -> Arc<LessSafeKey> {
         let salt: &[u8; SALT_END] = trailer
             .first_chunk()
             .expect("a trailer begins with its salt");
@@ -163,7 +163,7 @@ impl Cipher {
     }
 }
 
-fn nonce_of(trailer: &Trailer) -> Nonce {
+fn nonce_of(trailer: &CiphertextTrailer) -> Nonce {
     let mut nonce = [0; NONCE_LEN];
     nonce[..COUNTER_END - SALT_END].copy_from_slice(&trailer[SALT_END..COUNTER_END]);
     Nonce::assume_unique_for_key(nonce)

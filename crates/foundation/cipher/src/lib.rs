@@ -3,13 +3,13 @@
 //! Owns the cipher and the ciphertext format. Must not know what it encrypts, or who keeps a key.
 
 mod cipher;
+mod folder_marker;
 mod key;
-mod mark;
 mod scratch;
 mod stream;
 
 pub use cipher::{Cipher, TRAILER_BYTES};
+pub use folder_marker::EncryptionMarkerFile;
 pub use key::{EncryptionError, Key};
-pub use mark::EncryptionMark;
 pub use scratch::{ScratchFile, ScratchPages, ScratchReader};
 pub use stream::{DecryptingReader, EncryptingWriter};

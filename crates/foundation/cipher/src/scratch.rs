@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::cipher::{Cipher, Trailer};
+use crate::cipher::{Cipher, CiphertextTrailer};
 use crate::key::EncryptionError;
 use crate::stream::{DecryptingReader, EncryptingWriter};
 
@@ -16,10 +16,10 @@ use crate::stream::{DecryptingReader, EncryptingWriter};
 pub struct ScratchFile(EncryptingWriter<Arc<File>>);
 
 /// Reads a [`ScratchFile`], and keeps it alive.
-pub type ScratchReader = DecryptingReader<Stretch>;
+pub type ScratchReader = DecryptingReader<ScratchRange>;
 
 /// A reader's remaining byte range of a temporary file that several readers share.
-pub struct Stretch {
+pub struct ScratchRange {
     file: Arc<File>,
     left: Range<u64>,
 }
@@ -51,7 +51,7 @@ impl ScratchFile {
     /// Reads all that was written since [`ScratchFile::end`] returned `start`.
     #[must_use]
     pub fn reader_from(&self, start: u64) -> ScratchReader {
-        let stretch = Stretch {
+        let stretch = ScratchRange {
             file: self.0.to.clone(),
             left: start..self.end(),
         };
@@ -71,7 +71,7 @@ impl Write for ScratchFile {
     }
 }
 
-impl Read for Stretch {
+impl Read for ScratchRange {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let length = usize::try_from(self.left.end - self.left.start)
             .unwrap_or(usize::MAX)
@@ -88,7 +88,7 @@ impl Read for Stretch {
 pub struct ScratchPages {
     file: File,
     cipher: Cipher,
-    trailers: Vec<Trailer>,
+    trailers: Vec<CiphertextTrailer>,
 }
 
 impl ScratchPages {
@@ -117,7 +117,7 @@ impl ScratchPages {
         self.file.write_all_at(&page, place * page.len() as u64)?;
         self.trailers.resize(
             self.trailers.len().max(place as usize + 1),
-            Trailer::default(),
+            CiphertextTrailer::default(),
         );
         self.trailers[place as usize] = trailer;
         Ok(())

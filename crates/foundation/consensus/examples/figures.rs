@@ -4,8 +4,8 @@
 // An example program may panic on errors and print to stdout.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
-#[path = "../tests/hosts/world.rs"]
-mod world;
+#[path = "../tests/hosts/test_cluster.rs"]
+mod test_cluster;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
-use quorate_consensus::HostConfig;
-use world::{CALL, Trio, World};
+use quorate_consensus::RaftHostConfig;
+use test_cluster::{CALL, RaftTestCluster, ThreeReplicaGroup};
 
 fn cpu() -> Duration {
     let usage = getrusage(UsageWho::RUSAGE_SELF).unwrap();
@@ -22,7 +22,7 @@ fn cpu() -> Duration {
     Duration::from_micros(us.unsigned_abs())
 }
 
-async fn load(trios: &[Trio], clients: usize, time: Duration) {
+async fn load(trios: &[ThreeReplicaGroup], clients: usize, time: Duration) {
     let done = Arc::new(AtomicU64::new(0));
     let latencies = Arc::new(std::sync::Mutex::new(Vec::new()));
     let started = Instant::now();
@@ -83,10 +83,10 @@ async fn main() {
 }
 
 async fn proposals() {
-    let world = World::start(3, HostConfig::default()).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
     let mut trios = Vec::new();
     for id in 0..16 {
-        trios.push(Trio::start(&world, id, (id % 3) as usize).await);
+        trios.push(ThreeReplicaGroup::start(&world, id, (id % 3) as usize).await);
     }
     for trio in &trios {
         trio.leader().await;
@@ -105,8 +105,8 @@ async fn proposals() {
 }
 
 async fn reads() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     let group = trio.group(0);
     let started = Instant::now();
@@ -129,15 +129,15 @@ async fn reads() {
 
 async fn idling() {
     const GROUPS: u64 = 500;
-    let world = World::start(3, HostConfig::default()).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
     let started = Instant::now();
-    let one = Trio::start(&world, 1_000_000, 0).await;
+    let one = ThreeReplicaGroup::start(&world, 1_000_000, 0).await;
     one.leader().await;
     println!("one group formed in {:?}", started.elapsed());
     let started = Instant::now();
     let mut trios = vec![one];
     for id in 1..GROUPS {
-        trios.push(Trio::start(&world, id, (id % 3) as usize).await);
+        trios.push(ThreeReplicaGroup::start(&world, id, (id % 3) as usize).await);
     }
     for trio in &trios {
         trio.leader().await;
@@ -156,10 +156,10 @@ async fn idling() {
 
 async fn failing_over() {
     const GROUPS: u64 = 500;
-    let mut world = World::start(3, HostConfig::default()).await;
+    let mut world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
     let mut trios = Vec::new();
     for id in 0..GROUPS {
-        trios.push(Trio::start(&world, id, 0).await);
+        trios.push(ThreeReplicaGroup::start(&world, id, 0).await);
     }
     for trio in &mut trios {
         trio.leader().await;

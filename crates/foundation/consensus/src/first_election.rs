@@ -22,10 +22,10 @@ const AHEAD_WAIT: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(40);
 
 /// A voter's state for its first election after a restart; none once it has led or caught up.
-pub(crate) struct FirstElection(Mutex<Option<Pending>>);
+pub(crate) struct FirstElection(Mutex<Option<PendingVoteReplies>>);
 
 #[derive(Default)]
-struct Pending {
+struct PendingVoteReplies {
     first_grant: Option<Instant>,
     /// How long the first election after a restart waits for each other voter's reply.
     waits: BTreeMap<VoterId, Duration>,
@@ -33,7 +33,7 @@ struct Pending {
 
 impl FirstElection {
     pub(crate) fn new(has_restarted: bool) -> FirstElection {
-        FirstElection(Mutex::new(has_restarted.then(Pending::default)))
+        FirstElection(Mutex::new(has_restarted.then(PendingVoteReplies::default)))
     }
 
     /// Records the Raft voters whose replies the first election after a restart must wait for: those in the log, or `founders` if
@@ -68,7 +68,7 @@ impl FirstElection {
 
     /// Whether this restarted Raft voter should delay campaigning because another voter has a longer log. Each campaign would raise
     /// the term that the other must beat.
-    pub(crate) fn stands_aside(&self) -> bool {
+    pub(crate) fn should_delay_campaign(&self) -> bool {
         self.lock().as_ref().is_some_and(|pending| {
             pending
                 .first_grant
@@ -151,7 +151,7 @@ impl FirstElection {
         })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Pending>> {
+    fn lock(&self) -> MutexGuard<'_, Option<PendingVoteReplies>> {
         self.0.lock().expect("no holder panics")
     }
 }
@@ -192,7 +192,7 @@ mod tests {
                 .await
                 .is_ok_and(|answer| !answer.vote_granted);
             assert_eq!(
-                election.stands_aside(),
+                election.should_delay_campaign(),
                 refused && election.lock().is_some()
             );
         };

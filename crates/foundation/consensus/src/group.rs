@@ -10,13 +10,13 @@ use openraft::{Config, ServerState, SnapshotPolicy};
 use tokio::sync::watch;
 
 use quorate_cipher::Cipher;
-use quorate_region::transport::{Caller, Router};
+use quorate_region::transport::{RpcClient, RpcRouter};
 
 use crate::first_election::FirstElection;
 use crate::log::LogStore;
-use crate::machine::{Applied, StateMachine};
-use crate::memory::admission::Admission;
-use crate::network::{Network, route};
+use crate::lost_log::admission::VoterAdmission;
+use crate::network::{RaftNetworkClients, route};
+use crate::state_machine::{StateMachine, StateMachineAdapter};
 use crate::types::{Raft, Voter, VoterId};
 
 /// The number of Raft log entries between two snapshots.
@@ -86,14 +86,14 @@ pub struct Leadership {
 
 /// One voter of a Raft group. Cheap to clone.
 #[derive(Clone)]
-pub struct Group {
+pub struct RaftGroup {
     raft: Raft,
     own: VoterId,
-    admission: Admission,
+    admission: VoterAdmission,
     first_election: Arc<FirstElection>,
 }
 
-impl Group {
+impl RaftGroup {
     /// Opens the voter whose log is in `folder`, or makes it there.
     ///
     /// # Errors
@@ -102,9 +102,9 @@ impl Group {
         own: VoterId,
         config: &GroupConfig,
         folder: &Path,
-        caller: Arc<Caller>,
+        caller: Arc<RpcClient>,
         machine: Arc<dyn StateMachine>,
-    ) -> Result<Group, GroupError> {
+    ) -> Result<RaftGroup, GroupError> {
         let unavailable = |e: &dyn std::fmt::Display| GroupError::Unavailable(e.to_string());
         let had_log = config.had_log;
         let cipher = &config.cipher;
@@ -120,12 +120,13 @@ impl Group {
         };
         let config = config.validate().map_err(|e| unavailable(&e))?;
         let store = LogStore::open(own, folder, cipher).map_err(|e| unavailable(&e))?;
-        let applied = Applied::open(machine, store.clone()).map_err(|e| unavailable(&e))?;
-        let admission =
-            Admission::open(store.clone(), caller.clone(), had_log).map_err(|e| unavailable(&e))?;
+        let applied =
+            StateMachineAdapter::open(machine, store.clone()).map_err(|e| unavailable(&e))?;
+        let admission = VoterAdmission::open(store.clone(), caller.clone(), had_log)
+            .map_err(|e| unavailable(&e))?;
         let is_new = store.is_empty().map_err(|e| unavailable(&e))?;
         let first_election = Arc::new(FirstElection::new(!is_new));
-        let network = Network {
+        let network = RaftNetworkClients {
             caller,
             first_election: first_election.clone(),
         };
@@ -136,7 +137,7 @@ impl Group {
             .expect_voters(&raft, own, &[])
             .await
             .map_err(|e| unavailable(&e))?;
-        Ok(Group {
+        Ok(RaftGroup {
             raft,
             own,
             admission,
@@ -145,7 +146,7 @@ impl Group {
     }
 
     /// Registers the RPC handlers for the group's other voters.
-    pub fn route(&self, router: &mut Router) {
+    pub fn route(&self, router: &mut RpcRouter) {
         route(
             &self.raft,
             &self.admission,
@@ -170,8 +171,8 @@ impl Group {
         };
         let settled = self.admission.settle(own, &others).await;
         settled.map_err(|e| unavailable(&e))?;
-        if !self.admission.founds() {
-            let back = self.admission.come_back(own, &others).await;
+        if !self.admission.is_founding_voter() {
+            let back = self.admission.rejoin(own, &others).await;
             return back.map_err(|e| unavailable(&e));
         }
         let members: BTreeMap<VoterId, Voter> =
@@ -235,7 +236,7 @@ impl Group {
     /// A voter refuses its vote for `election_ms_max` after a heartbeat, unless it is a candidate itself. So all voters campaign at
     /// once. Within a term the highest voter id wins, and that voter campaigns last. If its log is behind, they retry one after
     /// another.
-    pub async fn succeed(&self) {
+    pub async fn replace_dead_leader(&self) {
         let gone = self.leadership();
         let metrics = self.raft.metrics().borrow().clone();
         let voters = metrics.membership_config.membership().voter_ids();

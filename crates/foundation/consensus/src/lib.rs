@@ -1,7 +1,7 @@
 //! Raft groups with a durable log: the only user of openraft.
 //!
-//! Owns agreement on an order of commands and their durability. Must not know what a command means. There is one `Group` by
-//! itself, with its state in memory, and a `Host` of many groups that share a log, each with a state machine that keeps its state
+//! Owns agreement on an order of commands and their durability. Must not know what a command means. There is one `RaftGroup` by
+//! itself, with its state in memory, and a `MultiRaftHost` of many groups that share a log, each with a state machine that keeps its state
 //! on disk.
 //!
 //! Invariants
@@ -16,18 +16,19 @@ mod first_election;
 mod group;
 mod host;
 mod log;
-mod machine;
-mod memory;
+mod lost_log;
 mod network;
 mod offline;
+mod state_machine;
 mod types;
 
-pub use group::{Group, GroupConfig, GroupError, Leadership};
+pub use group::{GroupConfig, GroupError, Leadership, RaftGroup};
 pub use host::{
-    Carried, Change, Command, DurableMachine, Faults, GroupId, Host, HostConfig, HostedGroup,
-    LogDisk, Network, Origin, Progress, ReadPermit, Rows, Space, Submitted, Traffic, leave_alone,
-    simulate_clock, voters_at,
+    DurableStateMachine, GroupId, GroupProgress, HostedGroup, InitialVoters, InjectedFaults,
+    LogDisk, LogKeyspace, LogRowChange, LogRows, LoggedCommand, MultiRaftHost, PendingCommand,
+    RaftHostConfig, ReadPermit, SimulatedRaftNetwork, SimulatedRpcFuture, TrafficStats,
+    force_single_voter, simulate_clock, voters_at,
 };
-pub use machine::StateMachine;
-pub use offline::{found_group, replay_group};
+pub use offline::{bootstrap_group, replay_group};
+pub use state_machine::StateMachine;
 pub use types::{ON_ITS_WAY, Voter, VoterId, voter_id};

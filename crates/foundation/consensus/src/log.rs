@@ -22,8 +22,8 @@ use serde::de::DeserializeOwned;
 use quorate_cipher::Cipher;
 use quorate_journal::encrypted::{Database, Keyspace};
 
-use crate::memory::record::VoterRecord;
-use crate::types::{Entry, LogId, SnapshotMeta, StorageError, Types, Vote, VoterId};
+use crate::lost_log::voter_record::VoterRecord;
+use crate::types::{LogId, RaftLogEntry, SnapshotMeta, StorageError, Types, Vote, VoterId};
 
 /// Version of every value's encoding: postcard of openraft 0.9's types.
 const FORMAT: u8 = 1;
@@ -146,7 +146,7 @@ impl LogStore {
             return Ok(None);
         };
         let bytes = item.value().map_err(|e| read(&e))?;
-        let entry: Entry = decode(&bytes).map_err(|e| read(&e))?;
+        let entry: RaftLogEntry = decode(&bytes).map_err(|e| read(&e))?;
         Ok(Some(*entry.get_log_id()))
     }
 }
@@ -155,7 +155,7 @@ impl RaftLogReader<Types> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<Entry>, StorageError> {
+    ) -> Result<Vec<RaftLogEntry>, StorageError> {
         let bound = |bound: Bound<&u64>| match bound {
             Bound::Included(i) => Bound::Included(i.to_be_bytes()),
             Bound::Excluded(i) => Bound::Excluded(i.to_be_bytes()),
@@ -211,7 +211,7 @@ impl RaftLogStorage<Types> for LogStore {
         callback: LogFlushed<Types>,
     ) -> Result<(), StorageError>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
+        I: IntoIterator<Item = RaftLogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         let write =
@@ -309,9 +309,9 @@ mod tests {
     use super::*;
 
     /// A folder that goes when the test ends.
-    struct Folder(std::path::PathBuf);
+    struct TestLogDir(std::path::PathBuf);
 
-    impl Drop for Folder {
+    impl Drop for TestLogDir {
         fn drop(&mut self) {
             let _ = std::fs::remove_dir_all(&self.0);
         }
@@ -328,7 +328,7 @@ mod tests {
     #[tokio::test]
     async fn a_voter_that_led_does_not_lead_after_a_start() {
         let name = format!("quorate-log-{}", std::process::id());
-        let folder = Folder(std::env::temp_dir().join(name));
+        let folder = TestLogDir(std::env::temp_dir().join(name));
         let mut store = LogStore::open(7, &folder.0, &Cipher::ephemeral()).unwrap();
         for (leader, still) in [(7, false), (8, true)] {
             store

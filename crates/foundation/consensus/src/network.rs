@@ -16,10 +16,10 @@ use openraft::{OptionalSend, Snapshot};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use quorate_region::transport::{CallError, Caller, Requester, Router};
+use quorate_region::transport::{RpcClient, RpcError, RpcPeer, RpcRouter};
 
 use crate::first_election::FirstElection;
-use crate::memory::admission::Admission;
+use crate::lost_log::admission::VoterAdmission;
 use crate::types::{Raft, Types, Vote, Voter, VoterId};
 
 /// Pause after an unreachable peer, before the next try.
@@ -30,24 +30,24 @@ const VOTE: &str = "raft.vote";
 const SNAPSHOT: &str = "raft.snapshot";
 
 /// The factory that gives openraft an RPC client for each peer of a Raft group.
-pub(crate) struct Network {
-    pub(crate) caller: Arc<Caller>,
+pub(crate) struct RaftNetworkClients {
+    pub(crate) caller: Arc<RpcClient>,
     pub(crate) first_election: Arc<FirstElection>,
 }
 
 /// The RPC client that sends a Raft group's messages to one other voter.
-pub(crate) struct Peer {
+pub(crate) struct VoterRpcClient {
     first_election: Arc<FirstElection>,
-    caller: Arc<Caller>,
+    caller: Arc<RpcClient>,
     id: VoterId,
     voter: Voter,
 }
 
-impl RaftNetworkFactory<Types> for Network {
-    type Network = Peer;
+impl RaftNetworkFactory<Types> for RaftNetworkClients {
+    type Network = VoterRpcClient;
 
-    async fn new_client(&mut self, id: VoterId, voter: &Voter) -> Peer {
-        Peer {
+    async fn new_client(&mut self, id: VoterId, voter: &Voter) -> VoterRpcClient {
+        VoterRpcClient {
             caller: self.caller.clone(),
             first_election: self.first_election.clone(),
             id,
@@ -56,7 +56,7 @@ impl RaftNetworkFactory<Types> for Network {
     }
 }
 
-impl Peer {
+impl VoterRpcClient {
     async fn ask<Q, A, E>(
         &self,
         method: &'static str,
@@ -68,7 +68,7 @@ impl Peer {
         A: DeserializeOwned,
         E: std::error::Error + DeserializeOwned,
     {
-        let answer: Result<Result<A, RaftError<VoterId, E>>, CallError> = self
+        let answer: Result<Result<A, RaftError<VoterId, E>>, RpcError> = self
             .caller
             .call(
                 &self.voter.node,
@@ -81,7 +81,7 @@ impl Peer {
         match answer {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(refusal)) => Err(RPCError::RemoteError(RemoteError::new(self.id, refusal))),
-            Err(e @ CallError::Unreachable { .. }) => {
+            Err(e @ RpcError::Unreachable { .. }) => {
                 Err(RPCError::Unreachable(Unreachable::new(&e)))
             }
             Err(e) => Err(RPCError::Network(NetworkError::new(&e))),
@@ -89,7 +89,7 @@ impl Peer {
     }
 }
 
-impl RaftNetwork<Types> for Peer {
+impl RaftNetwork<Types> for VoterRpcClient {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<Types>,
@@ -139,15 +139,15 @@ impl RaftNetwork<Types> for Peer {
 /// Registers the Raft RPC handlers. They serve peers only once this voter is admitted to the group.
 pub(crate) fn route(
     raft: &Raft,
-    admission: &Admission,
+    admission: &VoterAdmission,
     first_election: Arc<FirstElection>,
-    router: &mut Router,
+    router: &mut RpcRouter,
 ) {
     let group = raft.clone();
     let part = admission.clone();
     router.on(
         APPEND,
-        move |_: Requester, rpc: AppendEntriesRequest<Types>| {
+        move |_: RpcPeer, rpc: AppendEntriesRequest<Types>| {
             let (group, first_election) = (group.clone(), first_election.clone());
             let takes_part = part.takes_part();
             let append = async move {
@@ -163,7 +163,7 @@ pub(crate) fn route(
     );
     let group = raft.clone();
     let part = admission.clone();
-    router.on(VOTE, move |_: Requester, rpc: VoteRequest<VoterId>| {
+    router.on(VOTE, move |_: RpcPeer, rpc: VoteRequest<VoterId>| {
         let group = group.clone();
         let takes_part = part.takes_part();
         async move { answered(takes_part, group.vote(rpc)).await }
@@ -172,7 +172,7 @@ pub(crate) fn route(
     let part = admission.clone();
     router.on(
         SNAPSHOT,
-        move |_: Requester, rpc: InstallSnapshotRequest<Types>| {
+        move |_: RpcPeer, rpc: InstallSnapshotRequest<Types>| {
             let group = group.clone();
             let takes_part = part.takes_part();
             #[allow(

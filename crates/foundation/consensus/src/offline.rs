@@ -13,7 +13,7 @@ use quorate_cipher::Cipher;
 
 use crate::group::GroupError;
 use crate::log::LogStore;
-use crate::machine::{Applied, StateMachine};
+use crate::state_machine::{StateMachine, StateMachineAdapter};
 use crate::types::{LogId, SnapshotMeta, StoredMembership, Vote, Voter, VoterId};
 
 pub(crate) fn unavailable(e: impl std::fmt::Display) -> GroupError {
@@ -35,7 +35,7 @@ pub async fn replay_group(
     machine: Arc<dyn StateMachine>,
 ) -> Result<(), GroupError> {
     let mut store = LogStore::open(0, folder, cipher).map_err(unavailable)?;
-    let mut applied = Applied::open(machine, store.clone()).map_err(unavailable)?;
+    let mut applied = StateMachineAdapter::open(machine, store.clone()).map_err(unavailable)?;
     let (last, _) = applied.applied_state().await.map_err(unavailable)?;
     let entries = store
         .try_get_log_entries(last.map_or(0, |id| id.index + 1)..)
@@ -54,7 +54,7 @@ pub async fn replay_group(
 ///
 /// # Errors
 /// When the folder cannot be written.
-pub async fn found_group(
+pub async fn bootstrap_group(
     folder: &Path,
     cipher: &Cipher,
     voters: &[Voter],

@@ -74,7 +74,7 @@ openraft::declare_raft_types!(
         SnapshotData = Cursor<Vec<u8>>,
 );
 
-pub(crate) type Entry = openraft::Entry<Types>;
+pub(crate) type RaftLogEntry = openraft::Entry<Types>;
 pub(crate) type LogId = openraft::LogId<VoterId>;
 pub(crate) type Vote = openraft::Vote<VoterId>;
 pub(crate) type StorageError = openraft::StorageError<VoterId>;

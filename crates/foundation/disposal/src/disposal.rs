@@ -5,14 +5,14 @@ use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use crate::retired::{Note, Owner, RetiredCopies, remove_tree};
+use crate::retired_copies::{CopyOwner, RetiredCopies, RetirementRecord, remove_tree};
 
 /// The name of the folder in which files are gathered before they are retired.
 const STAGING: &str = "retiring";
 
 /// Why a copy may go.
 #[derive(Debug, Clone)]
-pub enum Disposal {
+pub enum DisposalReason {
     /// The user has deleted the resource.
     UserAsked,
     /// The files never held an acknowledged write that exists only there: a trial, a cache of a volume, an unfinished creation.
@@ -22,7 +22,7 @@ pub enum Disposal {
         /// The node's retired copies.
         retired: RetiredCopies,
         /// The resource that the files belong to.
-        owner: Owner,
+        owner: CopyOwner,
         /// The name of the folder that the files came from, by which their key is found.
         member: String,
         /// The reason, for the operator.
@@ -30,7 +30,7 @@ pub enum Disposal {
     },
 }
 
-impl Disposal {
+impl DisposalReason {
     /// Takes a folder away, if it exists. It is never seen half removed under its name. Blocks.
     ///
     /// # Errors
@@ -42,16 +42,16 @@ impl Disposal {
             return Ok(());
         }
         match self {
-            Disposal::UserAsked | Disposal::Scratch => {
+            DisposalReason::UserAsked | DisposalReason::Scratch => {
                 fs::rename(folder, &removing)?;
                 remove_tree(&removing)
             }
-            Disposal::Replaced {
+            DisposalReason::Replaced {
                 retired,
                 owner,
                 member,
                 why,
-            } => retired.retire(folder, &Note::new(owner, member, why)),
+            } => retired.retire(folder, &RetirementRecord::new(owner, member, why)),
         }
     }
 
@@ -61,7 +61,7 @@ impl Disposal {
     /// # Errors
     /// Any file system error: the files must then stay as they are.
     pub fn keep_before_overwrite(&self, home: &Path, files: &[PathBuf]) -> io::Result<()> {
-        let Disposal::Replaced {
+        let DisposalReason::Replaced {
             retired,
             owner,
             member,
@@ -74,7 +74,10 @@ impl Disposal {
         if files.is_empty() || retired.list()?.iter().any(is_kept) {
             return Ok(());
         }
-        let (staging, note) = (home.join(STAGING), Note::new(owner, member, why));
+        let (staging, note) = (
+            home.join(STAGING),
+            RetirementRecord::new(owner, member, why),
+        );
         remove_tree(&staging)?;
         fs::create_dir(&staging)?;
         let copied = files.iter().try_for_each(|file| copy_into(file, &staging));
@@ -104,15 +107,15 @@ fn copy_into(file: &Path, folder: &Path) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    fn node_with_data() -> (tempfile::TempDir, PathBuf, RetiredCopies, Disposal) {
+    fn node_with_data() -> (tempfile::TempDir, PathBuf, RetiredCopies, DisposalReason) {
         let node = tempfile::tempdir().unwrap();
         let data = node.path().join("member/data");
         fs::create_dir_all(&data).unwrap();
         fs::write(data.join("log"), "commits").unwrap();
         let retired = RetiredCopies::of_node(node.path());
-        let replaced = Disposal::Replaced {
+        let replaced = DisposalReason::Replaced {
             retired: retired.clone(),
-            owner: Owner::Instance(String::from("db-X")),
+            owner: CopyOwner::Instance(String::from("db-X")),
             member: String::from("member"),
             why: String::from("a fresh copy"),
         };
@@ -132,7 +135,7 @@ mod tests {
     #[test]
     fn what_the_user_deletes_is_gone() {
         let (_node, data, retired, _) = node_with_data();
-        Disposal::UserAsked.remove(&data).unwrap();
+        DisposalReason::UserAsked.remove(&data).unwrap();
         assert_eq!(data.parent().unwrap().read_dir().unwrap().count(), 0);
         assert_eq!(retired.list().unwrap(), []);
     }

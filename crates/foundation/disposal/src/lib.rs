@@ -1,10 +1,10 @@
 //! The gate for steps that remove or overwrite a copy of users' data (`docs/design/damage.md`).
 //!
-//! Such a step takes a [`Disposal`], which says why the copy may go. A copy that goes without the user's wish is retired, and not
+//! Such a step takes a [`DisposalReason`], which says why the copy may go. A copy that goes without the user's wish is retired, and not
 //! deleted. Must not know what the data is.
 
 mod disposal;
-mod retired;
+mod retired_copies;
 
-pub use disposal::Disposal;
-pub use retired::{Evidence, Owner, RetiredCopies, RetiredCopy};
+pub use disposal::DisposalReason;
+pub use retired_copies::{CopyOwner, DeletionEvidence, RetiredCopies, RetiredCopy};

@@ -30,7 +30,7 @@ const SEQNOS_MAX: u64 = 1 << 32;
 
 /// The result of parsing at a batch boundary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Found {
+enum BatchParseResult {
     /// A batch with a valid checksum.
     Batch { seqno: u64, bytes: u64 },
     /// No complete journal batch is here. Holds the sequence number if a torn batch begins here.
@@ -51,11 +51,11 @@ pub(crate) fn complete_batches(
     let mut at = 0;
     loop {
         match read_batch(&mut reader)? {
-            Found::Batch { seqno, bytes } => {
+            BatchParseResult::Batch { seqno, bytes } => {
                 each(at, seqno);
                 at += bytes;
             }
-            Found::Nothing { seqno } => return Ok((at, seqno)),
+            BatchParseResult::Nothing { seqno } => return Ok((at, seqno)),
         }
     }
 }
@@ -64,14 +64,14 @@ pub(crate) fn complete_batches(
 ///
 /// # Errors
 /// When the journal cannot be read. Reaching its end is not an error.
-fn read_batch(journal: &mut impl Read) -> io::Result<Found> {
+fn read_batch(journal: &mut impl Read) -> io::Result<BatchParseResult> {
     let mut start = [0; START_BYTES];
     if !fill(journal, &mut start)? || start == [0; START_BYTES] {
-        return Ok(Found::Nothing { seqno: None });
+        return Ok(BatchParseResult::Nothing { seqno: None });
     }
     let items = u32::from_le_bytes([start[1], start[2], start[3], start[4]]);
     let seqno = number(&start[5..]);
-    let torn = Ok(Found::Nothing { seqno: Some(seqno) });
+    let torn = Ok(BatchParseResult::Nothing { seqno: Some(seqno) });
     if start[0] != START {
         return torn;
     }
@@ -94,7 +94,7 @@ fn read_batch(journal: &mut impl Read) -> io::Result<Found> {
         return torn;
     }
     bytes += end.len() as u64;
-    Ok(Found::Batch { seqno, bytes })
+    Ok(BatchParseResult::Batch { seqno, bytes })
 }
 
 /// Reads the raw bytes of the next item of a journal batch into `item`. Returns false if no complete item follows.
@@ -149,7 +149,7 @@ pub(crate) fn first_batch_in(bytes: &[u8], after: u64) -> Option<u64> {
             continue;
         }
         let found = read_batch(&mut &*rest).expect("memory can be read");
-        if let Found::Batch { seqno, bytes } = found {
+        if let BatchParseResult::Batch { seqno, bytes } = found {
             lowest = Some(lowest.map_or(seqno, |lowest| lowest.min(seqno)));
             at += usize::try_from(bytes).expect("it lies in memory") - 1;
         }

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use fjall::DatabaseBuilder;
 
 use crate::damage::{damage_of, damaged, note_damage};
-use crate::inspection::inspect;
-use crate::syncs::Syncs;
+use crate::fsync::JournalSyncer;
+use crate::startup_check::inspect;
 
 /// The number of fjall's background workers. Its first worker does not compact: it puts such a job back, and spins until another
 /// worker is free. With one worker for each of two processors, that takes a whole processor during every compaction.
@@ -22,7 +22,7 @@ const WORKERS: usize = 4;
 #[derive(Clone)]
 pub struct Database {
     db: Arc<fjall::Database>,
-    syncs: Arc<Syncs>,
+    syncs: Arc<JournalSyncer>,
 }
 
 impl Database {
@@ -51,7 +51,7 @@ impl Database {
             tracing::warn!(%error, why, "the damage of a database cannot be noted");
         }
         let db = Arc::new(opened?);
-        let syncs = Arc::new(Syncs::open(folder, &db)?);
+        let syncs = Arc::new(JournalSyncer::open(folder, &db)?);
         crate::scrub::register(folder, &db);
         Ok(Database { db, syncs })
     }

@@ -8,7 +8,7 @@ use std::path::Path;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::damage::damaged;
-use crate::inspection::VERSION;
+use crate::startup_check::VERSION;
 
 const FORMAT: &[u8] = b"FJL\x03";
 /// The folder of fjall's own keyspace, which lists the others.

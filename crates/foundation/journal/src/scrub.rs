@@ -11,20 +11,20 @@ use fjall::{AbstractTree, KeyspaceCreateOptions};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::damage::{damage_in, damage_of, damaged};
-use crate::extent::check_length;
-use crate::inspection::check_journals;
 use crate::manifests::{check_format, check_manifest, check_meta_keyspace};
+use crate::startup_check::check_journals;
+use crate::synced_extent::check_length;
 
 const CHUNK_BYTES: usize = 1 << 20;
 /// The pause after each full chunk, which throttles a scrub to below 100 MB/s.
 const CHUNK_REST: Duration = Duration::from_millis(10);
 
-type Open = BTreeMap<PathBuf, Weak<fjall::Database>>;
+type OpenDatabases = BTreeMap<PathBuf, Weak<fjall::Database>>;
 
 /// A process-wide registry of open databases. The node decides when to scrub them, but has no direct handle on them.
-static OPEN: Mutex<Open> = Mutex::new(BTreeMap::new());
+static OPEN: Mutex<OpenDatabases> = Mutex::new(BTreeMap::new());
 
-fn open() -> MutexGuard<'static, Open> {
+fn open() -> MutexGuard<'static, OpenDatabases> {
     OPEN.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -13,7 +13,7 @@ use quorate_journal::Database;
 const TRIES: u32 = 12;
 const MEMTABLE_BYTES: u64 = 1 << 20;
 
-struct Disk {
+struct FailingLoopDevice {
     below: tempfile::TempDir,
 }
 
@@ -22,13 +22,13 @@ fn run(program: &str, args: &[&str]) -> bool {
     ended.is_ok_and(|ended| ended.status.success())
 }
 
-impl Disk {
+impl FailingLoopDevice {
     /// Creates the loop device and its file system. None if this machine does not allow that.
-    fn make() -> Option<Disk> {
+    fn make() -> Option<FailingLoopDevice> {
         if !nix::unistd::geteuid().is_root() {
             return None;
         }
-        let disk = Disk {
+        let disk = FailingLoopDevice {
             below: tempfile::tempdir().unwrap(),
         };
         let below = disk.below.path().to_str()?;
@@ -62,7 +62,7 @@ impl Disk {
     }
 }
 
-impl Drop for Disk {
+impl Drop for FailingLoopDevice {
     fn drop(&mut self) {
         for folder in [self.folder(), self.below.path().to_path_buf()] {
             run("umount", &["-l", folder.to_str().unwrap()]);
@@ -71,7 +71,11 @@ impl Drop for Disk {
 }
 
 /// Whether `sync` wrongly reports success after one of fjall's background fsyncs has failed and lost writes.
-fn lies(disk: &Disk, folder: &Path, sync: impl Fn(&Database) -> fjall::Result<()> + Sync) -> bool {
+fn lies(
+    disk: &FailingLoopDevice,
+    folder: &Path,
+    sync: impl Fn(&Database) -> fjall::Result<()> + Sync,
+) -> bool {
     let db = Database::open(folder, |builder| builder).unwrap();
     let options = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
     let rows = db.keyspace("rows", options).unwrap();
@@ -99,7 +103,7 @@ fn lies(disk: &Disk, folder: &Path, sync: impl Fn(&Database) -> fjall::Result<()
 
 #[test]
 fn no_sync_succeeds_once_the_disk_has_lost_what_was_written() {
-    let Some(disk) = Disk::make() else {
+    let Some(disk) = FailingLoopDevice::make() else {
         return println!("left out: no disk can be made here");
     };
     for number in 0..TRIES {

@@ -15,13 +15,13 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use quorate_journal::{Database, damage_in, scrub};
 
-type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
+type ExpectedRows = BTreeMap<Vec<u8>, Vec<u8>>;
 
 fn open(folder: &Path) -> fjall::Result<Database> {
     Database::open(folder, |builder| builder)
 }
 
-fn rows(db: &Database) -> fjall::Result<Rows> {
+fn rows(db: &Database) -> fjall::Result<ExpectedRows> {
     let keyspace = db.keyspace("rows", KeyspaceCreateOptions::default)?;
     let pairs = keyspace.iter().map(|row| row.into_inner());
     pairs
@@ -30,7 +30,7 @@ fn rows(db: &Database) -> fjall::Result<Rows> {
 }
 
 /// Fills a database with ingested rows, flushed rows, and newer values that are only in the journal.
-fn write(folder: &Path) -> Rows {
+fn write(folder: &Path) -> ExpectedRows {
     let db = open(folder).unwrap();
     let keyspace = db.keyspace("rows", KeyspaceCreateOptions::default).unwrap();
     let mut ingestion = keyspace.start_ingestion().unwrap();
@@ -123,7 +123,7 @@ fn a_keyspace_with_tables_is_not_taken_for_unfinished_without_any_record() {
     }
 }
 
-fn harm_each_file(whole: &Path, right: &Rows, seeds: u64) {
+fn harm_each_file(whole: &Path, right: &ExpectedRows, seeds: u64) {
     let harmed = whole.with_file_name("harmed");
     for file in files(whole) {
         let name = file.strip_prefix(whole).unwrap();

@@ -7,7 +7,7 @@ mod recorder;
 mod series;
 mod summary;
 
-pub use metric::{Metric, Subject};
-pub use recorder::Recorder;
-pub use series::{Batch, Series, Slot};
-pub use summary::Summary;
+pub use metric::{Metric, MetricSubject};
+pub use recorder::MetricRecorder;
+pub use series::{DataPointKey, MetricBatch, Series};
+pub use summary::SampleSummary;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// The resource that metrics describe: a CloudWatch namespace and dimensions. As in CloudWatch, another set of dimensions is
 /// another resource.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Subject {
+pub struct MetricSubject {
     /// The CloudWatch namespace, as in `AWS/RDS`.
     pub namespace: String,
     /// The CloudWatch dimensions: values by name.
@@ -18,16 +18,16 @@ pub struct Subject {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Metric {
     /// The namespace and dimensions that the metric belongs to.
-    pub of: Subject,
+    pub of: MetricSubject,
     /// The metric's name, as in `CPUUtilization`.
     pub name: String,
 }
 
-impl Subject {
+impl MetricSubject {
     /// A CloudWatch namespace with no dimensions.
     #[must_use]
-    pub fn new(namespace: &str) -> Subject {
-        Subject {
+    pub fn new(namespace: &str) -> MetricSubject {
+        MetricSubject {
             namespace: namespace.to_owned(),
             dimensions: BTreeMap::new(),
         }
@@ -35,7 +35,7 @@ impl Subject {
 
     /// A copy of this namespace and its dimensions, with one more dimension.
     #[must_use]
-    pub fn with(&self, name: &str, value: &str) -> Subject {
+    pub fn with(&self, name: &str, value: &str) -> MetricSubject {
         let mut subject = self.clone();
         subject.dimensions.insert(name.to_owned(), value.to_owned());
         subject

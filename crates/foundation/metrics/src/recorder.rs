@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 
-use crate::{Batch, Metric, Series, Slot, Subject, Summary};
+use crate::{DataPointKey, Metric, MetricBatch, MetricSubject, SampleSummary, Series};
 
 /// Maximum buffered data points. Beyond it, as when the metrics store is unreachable, further samples are dropped.
 const SLOTS_MAX: usize = 100_000;
@@ -17,23 +17,23 @@ const OPEN_FOR_S: u64 = 60;
 
 /// Buffers a process's metric samples until they are written to the metrics store. Cheap to clone.
 #[derive(Clone)]
-pub struct Recorder {
+pub struct MetricRecorder {
     minute_s: u64,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<MetricRecorderState>>,
 }
 
-struct State {
+struct MetricRecorderState {
     /// The id under which this process stores its data points. It changes whenever a point is evicted from memory, so that late
     /// samples do not overwrite the stored point.
     writer: u32,
-    slots: BTreeMap<(Metric, u64), Open>,
+    slots: BTreeMap<(Metric, u64), OpenDataPoint>,
 }
 
-struct Open {
+struct OpenDataPoint {
     unit: &'static str,
     writer: u32,
     opened_s: u64,
-    summary: Summary,
+    summary: SampleSummary,
     is_stored: bool,
 }
 
@@ -41,19 +41,19 @@ fn new_writer() -> u32 {
     rand::random_range(ANY_WRITER + 1..=u32::MAX)
 }
 
-impl Default for Recorder {
-    fn default() -> Recorder {
-        Recorder::new(60)
+impl Default for MetricRecorder {
+    fn default() -> MetricRecorder {
+        MetricRecorder::new(60)
     }
 }
 
-impl Recorder {
+impl MetricRecorder {
     /// Creates a metrics recorder. `minute_s` is the length of a period in seconds: 60, or less in tests.
     #[must_use]
-    pub fn new(minute_s: u64) -> Recorder {
-        Recorder {
+    pub fn new(minute_s: u64) -> MetricRecorder {
+        MetricRecorder {
             minute_s,
-            state: Arc::new(Mutex::new(State {
+            state: Arc::new(Mutex::new(MetricRecorderState {
                 writer: new_writer(),
                 slots: BTreeMap::new(),
             })),
@@ -82,7 +82,7 @@ impl Recorder {
     /// a unit and a value.
     pub fn sample(
         &self,
-        subjects: &[Subject],
+        subjects: &[MetricSubject],
         at_s: u64,
         figures: &[(&str, &'static str, Option<f64>)],
     ) {
@@ -91,18 +91,29 @@ impl Recorder {
                 continue;
             };
             for subject in subjects {
-                self.add(subject.metric(name), unit, at_s, &Summary::of(value, 1.0));
+                self.add(
+                    subject.metric(name),
+                    unit,
+                    at_s,
+                    &SampleSummary::of(value, 1.0),
+                );
             }
         }
     }
 
     /// Adds samples to the period that starts at `at_s`. False if the recorder is full.
-    pub fn add(&self, metric: Metric, unit: &'static str, at_s: u64, samples: &Summary) -> bool {
+    pub fn add(
+        &self,
+        metric: Metric,
+        unit: &'static str,
+        at_s: u64,
+        samples: &SampleSummary,
+    ) -> bool {
         self.change((metric, at_s), unit, |open| open.summary.add(samples))
     }
 
     /// Sets a value that several processes may report for the same period. Their reports count as one sample.
-    pub fn set(&self, metric: Metric, unit: &'static str, at_s: u64, samples: Summary) {
+    pub fn set(&self, metric: Metric, unit: &'static str, at_s: u64, samples: SampleSummary) {
         self.change((metric, at_s), unit, |open| {
             (open.writer, open.summary) = (ANY_WRITER, samples)
         });
@@ -112,7 +123,7 @@ impl Recorder {
         &self,
         key: (Metric, u64),
         unit: &'static str,
-        change: impl FnOnce(&mut Open),
+        change: impl FnOnce(&mut OpenDataPoint),
     ) -> bool {
         let mut state = self.state();
         if state.slots.len() >= SLOTS_MAX {
@@ -123,11 +134,11 @@ impl Recorder {
         }
         let writer = state.writer;
         let opened_s = UnixMillis::now().seconds();
-        let open = state.slots.entry(key).or_insert(Open {
+        let open = state.slots.entry(key).or_insert(OpenDataPoint {
             unit,
             writer,
             opened_s,
-            summary: Summary::default(),
+            summary: SampleSummary::default(),
             is_stored: false,
         });
         open.is_stored = false;
@@ -137,8 +148,8 @@ impl Recorder {
 
     /// The data points that have samples which are not yet in the metrics store.
     #[must_use]
-    pub fn unstored(&self) -> Batch {
-        let mut batch = Batch::default();
+    pub fn unstored(&self) -> MetricBatch {
+        let mut batch = MetricBatch::default();
         for ((metric, at_s), open) in self
             .state()
             .slots
@@ -149,7 +160,7 @@ impl Recorder {
                 metric.clone(),
                 Series::of(
                     open.unit,
-                    Slot {
+                    DataPointKey {
                         at_s: *at_s,
                         writer: open.writer,
                     },
@@ -160,8 +171,8 @@ impl Recorder {
         batch
     }
 
-    /// Records that a batch of data points from [`Recorder::unstored`] was written to the metrics store.
-    pub fn note_stored(&self, batch: &Batch, now_s: u64) {
+    /// Records that a batch of data points from [`MetricRecorder::unstored`] was written to the metrics store.
+    pub fn note_stored(&self, batch: &MetricBatch, now_s: u64) {
         let mut state = self.state();
         for (metric, series) in &batch.0 {
             for (slot, summary) in &series.points {
@@ -173,13 +184,13 @@ impl Recorder {
         state.forget(|open| open.is_stored && open.opened_s + OPEN_FOR_S <= now_s);
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, MetricRecorderState> {
         self.state.lock().expect("no holder of the lock panics")
     }
 }
 
-impl State {
-    fn forget(&mut self, goes: impl Fn(&Open) -> bool) {
+impl MetricRecorderState {
+    fn forget(&mut self, goes: impl Fn(&OpenDataPoint) -> bool) {
         self.slots.retain(|_, open| !goes(open));
         self.writer = new_writer();
     }
@@ -191,9 +202,9 @@ mod tests {
 
     #[test]
     fn each_sample_counts_once_whether_batches_repeat_or_come_late() {
-        let metric = Subject::new("n").metric("m");
-        let one = Summary::of(1.0, 1.0);
-        let recorder = Recorder::default();
+        let metric = MetricSubject::new("n").metric("m");
+        let one = SampleSummary::of(1.0, 1.0);
+        let recorder = MetricRecorder::default();
         let mut sent = Vec::new();
         for now_s in [0, u64::MAX, 0] {
             recorder.add(metric.clone(), "Count", 60, &one);
@@ -204,8 +215,8 @@ mod tests {
             recorder.note_stored(&rest, now_s);
             sent.extend([rest.clone(), batch, rest]);
         }
-        assert_eq!(recorder.unstored(), Batch::default());
-        let mut all = Batch::default();
+        assert_eq!(recorder.unstored(), MetricBatch::default());
+        let mut all = MetricBatch::default();
         sent.into_iter().for_each(|batch| all.merge(batch));
         assert_eq!(
             all.0[&metric]

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Metric, Summary};
+use crate::{Metric, SampleSummary};
 
 /// Identifies a metric's data point by its period, and by the process that recorded its samples.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Slot {
+pub struct DataPointKey {
     /// The start of the period, in Unix seconds.
     pub at_s: u64,
     /// The id of the metrics recorder that wrote the data point.
@@ -24,17 +24,17 @@ pub struct Series {
     /// The CloudWatch unit, as in `Percent`.
     pub unit: String,
     /// The data points, oldest first.
-    pub points: BTreeMap<Slot, Summary>,
+    pub points: BTreeMap<DataPointKey, SampleSummary>,
 }
 
 /// The points of some metrics.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Batch(pub BTreeMap<Metric, Series>);
+pub struct MetricBatch(pub BTreeMap<Metric, Series>);
 
 impl Series {
     /// A series of one point.
     #[must_use]
-    pub fn of(unit: &str, slot: Slot, summary: Summary) -> Series {
+    pub fn of(unit: &str, slot: DataPointKey, summary: SampleSummary) -> Series {
         Series {
             unit: unit.to_owned(),
             points: [(slot, summary)].into(),
@@ -51,7 +51,7 @@ impl Series {
     #[must_use]
     pub fn newest(&self) -> Series {
         let points = self.points.range(
-            Slot {
+            DataPointKey {
                 at_s: self.newest_s(),
                 writer: 0,
             }..,
@@ -78,14 +78,14 @@ impl Series {
     }
 }
 
-impl Batch {
+impl MetricBatch {
     /// Merges a copy of one series.
     pub fn put(&mut self, metric: Metric, series: Series) {
         self.0.entry(metric).or_default().merge(series);
     }
 
     /// Merges another batch of metrics into this one, series by series.
-    pub fn merge(&mut self, other: Batch) {
+    pub fn merge(&mut self, other: MetricBatch) {
         other
             .0
             .into_iter()

@@ -7,7 +7,7 @@ const BINS_PER_DOUBLING: f64 = 36.0;
 
 /// Summary statistics of a set of samples.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Summary {
+pub struct SampleSummary {
     /// The number of samples.
     pub count: f64,
     /// The sum of the samples.
@@ -20,17 +20,17 @@ pub struct Summary {
     bins: Vec<(i16, f64)>,
 }
 
-impl Summary {
+impl SampleSummary {
     /// `count` samples of one value.
     #[must_use]
-    pub fn of(value: f64, count: f64) -> Summary {
-        Summary::of_totals(count, value * count, value, value)
+    pub fn of(value: f64, count: f64) -> SampleSummary {
+        SampleSummary::of_totals(count, value * count, value, value)
     }
 
     /// Summarizes samples of which only the count, sum, minimum and maximum are known.
     #[must_use]
-    pub fn of_totals(count: f64, sum: f64, min: f64, max: f64) -> Summary {
-        Summary {
+    pub fn of_totals(count: f64, sum: f64, min: f64, max: f64) -> SampleSummary {
+        SampleSummary {
             count,
             sum,
             min,
@@ -40,7 +40,7 @@ impl Summary {
     }
 
     /// Adds other samples.
-    pub fn add(&mut self, other: &Summary) {
+    pub fn add(&mut self, other: &SampleSummary) {
         if self.count == 0.0 {
             return self.clone_from(other);
         }
@@ -100,11 +100,11 @@ mod tests {
 
     #[test]
     fn percentiles_are_within_one_percent_however_the_samples_were_grouped() {
-        let mut parts = vec![Summary::default(); 7];
+        let mut parts = vec![SampleSummary::default(); 7];
         for value in 0..=1_000 {
-            parts[value % 7].add(&Summary::of(value as f64, 2.0));
+            parts[value % 7].add(&SampleSummary::of(value as f64, 2.0));
         }
-        let mut all = Summary::default();
+        let mut all = SampleSummary::default();
         parts.iter().for_each(|part| all.add(part));
         assert_eq!(
             (all.count, all.sum, all.min, all.max),
@@ -113,8 +113,8 @@ mod tests {
         for percent in [0.0, 10.0, 50.0, 99.0, 100.0] {
             assert!((all.percentile(percent).unwrap() - percent * 10.0).abs() <= percent / 10.0);
         }
-        all.add(&Summary::of_totals(2.0, 3.0, 1.0, 2.0));
-        all.add(&Summary::of(5.0, 1.0));
+        all.add(&SampleSummary::of_totals(2.0, 3.0, 1.0, 2.0));
+        all.add(&SampleSummary::of(5.0, 1.0));
         assert_eq!(all.percentile(50.0), None);
     }
 }

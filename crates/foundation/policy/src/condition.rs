@@ -5,13 +5,13 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-use crate::context::{Facts, Key};
-use crate::document::Malformed;
-use crate::need::Unknown;
-use crate::pattern::{Pattern, glob, glob_arn};
+use crate::context::{EvaluationContext, ParsedConditionKey};
+use crate::document::MalformedPolicy;
+use crate::pattern::{WildcardPattern, glob, glob_arn};
+use crate::required_permission::UnknownContext;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Quantifier {
+enum SetQualifier {
     Single,
     All,
     Any,
@@ -19,10 +19,10 @@ enum Quantifier {
 
 /// One value of a condition, with the way in which it is compared.
 #[derive(Debug, Clone)]
-enum Operand {
-    Text(Pattern),
-    Caseless(Pattern),
-    Arn(Pattern),
+enum ConditionValue {
+    Text(WildcardPattern),
+    Caseless(WildcardPattern),
+    Arn(WildcardPattern),
     Number(&'static [Ordering], f64),
     Date(&'static [Ordering], i64),
     Network(IpNet),
@@ -31,9 +31,9 @@ enum Operand {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Condition {
-    key: Key,
-    operands: Vec<Operand>,
-    quantifier: Quantifier,
+    key: ParsedConditionKey,
+    operands: Vec<ConditionValue>,
+    quantifier: SetQualifier,
     is_negated: bool,
     if_exists: bool,
 }
@@ -44,20 +44,20 @@ impl Condition {
         key: &str,
         values: &[String],
         has_variables: bool,
-    ) -> Result<Condition, Malformed> {
+    ) -> Result<Condition, MalformedPolicy> {
         let (quantifier, name) = match operator.split_once(':') {
-            Some(("ForAllValues", name)) => (Quantifier::All, name),
-            Some(("ForAnyValue", name)) => (Quantifier::Any, name),
-            _ => (Quantifier::Single, operator),
+            Some(("ForAllValues", name)) => (SetQualifier::All, name),
+            Some(("ForAnyValue", name)) => (SetQualifier::Any, name),
+            _ => (SetQualifier::Single, operator),
         };
         let optional = name.strip_suffix("IfExists").filter(|name| *name != "Null");
         let name = optional.unwrap_or(name);
         let operands = values
             .iter()
-            .map(|value| Operand::parse(name, value, has_variables));
+            .map(|value| ConditionValue::parse(name, value, has_variables));
         Ok(Condition {
             operands: operands.collect::<Result<_, _>>()?,
-            key: Key::parse(key)?,
+            key: ParsedConditionKey::parse(key)?,
             quantifier,
             is_negated: name.contains("Not"),
             if_exists: optional.is_some(),
@@ -65,18 +65,21 @@ impl Condition {
     }
 
     /// The key that it tests, and those of its policy variables.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &Key> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &ParsedConditionKey> {
         let patterns = self.operands.iter().filter_map(|operand| match operand {
-            Operand::Text(it) | Operand::Caseless(it) | Operand::Arn(it) => Some(it),
+            ConditionValue::Text(it) | ConditionValue::Caseless(it) | ConditionValue::Arn(it) => {
+                Some(it)
+            }
             _ => None,
         });
-        patterns.flat_map(Pattern::keys).chain([&self.key])
+        patterns.flat_map(WildcardPattern::keys).chain([&self.key])
     }
 
     /// Evaluates the condition. If a value is unknown it fails safe: the condition holds in a Deny, and not in an Allow.
-    pub(crate) fn holds(&self, facts: &Facts<'_>, denies: bool) -> bool {
+    pub(crate) fn holds(&self, facts: &EvaluationContext<'_>, denies: bool) -> bool {
         if self.key.is_unknown_in(facts.need)
-            || (facts.need.unknown >= Unknown::Keys && self.keys().any(Key::is_of_request))
+            || (facts.need.unknown >= UnknownContext::Keys
+                && self.keys().any(ParsedConditionKey::is_of_request))
         {
             return denies;
         }
@@ -85,12 +88,12 @@ impl Condition {
             let wants_none = self
                 .operands
                 .iter()
-                .any(|operand| matches!(operand, Operand::Null(true)));
+                .any(|operand| matches!(operand, ConditionValue::Null(true)));
             return self.if_exists
                 || match self.quantifier {
-                    Quantifier::Single => self.is_negated || wants_none,
-                    Quantifier::All => true,
-                    Quantifier::Any => false,
+                    SetQualifier::Single => self.is_negated || wants_none,
+                    SetQualifier::All => true,
+                    SetQualifier::Any => false,
                 };
         }
         let mut fits = values.iter().map(|value| {
@@ -100,17 +103,21 @@ impl Condition {
                 != self.is_negated
         });
         match (self.quantifier, denies) {
-            (Quantifier::All, _) | (Quantifier::Single, false) => fits.all(|fits| fits),
-            (Quantifier::Any, _) | (Quantifier::Single, true) => fits.any(|fits| fits),
+            (SetQualifier::All, _) | (SetQualifier::Single, false) => fits.all(|fits| fits),
+            (SetQualifier::Any, _) | (SetQualifier::Single, true) => fits.any(|fits| fits),
         }
     }
 }
 
-impl Operand {
-    fn parse(operator: &str, value: &str, has_variables: bool) -> Result<Operand, Malformed> {
-        let pattern = |has_wildcards| Pattern::parse(value, has_wildcards, has_variables);
+impl ConditionValue {
+    fn parse(
+        operator: &str,
+        value: &str,
+        has_variables: bool,
+    ) -> Result<ConditionValue, MalformedPolicy> {
+        let pattern = |has_wildcards| WildcardPattern::parse(value, has_wildcards, has_variables);
         let unfit = || {
-            Malformed(format!(
+            MalformedPolicy(format!(
                 "The condition operator {operator} cannot take the value {value:.128}."
             ))
         };
@@ -121,53 +128,65 @@ impl Operand {
                 .map_err(|_| unfit())
         };
         if let Some(order) = operator.strip_prefix("Numeric").and_then(orderings) {
-            return Ok(Operand::Number(order, number(value).ok_or_else(unfit)?));
+            return Ok(ConditionValue::Number(
+                order,
+                number(value).ok_or_else(unfit)?,
+            ));
         }
         if let Some(order) = operator.strip_prefix("Date").and_then(orderings) {
-            return Ok(Operand::Date(order, millis(value).ok_or_else(unfit)?));
+            return Ok(ConditionValue::Date(
+                order,
+                millis(value).ok_or_else(unfit)?,
+            ));
         }
         Ok(match operator {
-            "StringEquals" | "StringNotEquals" | "BinaryEquals" => Operand::Text(pattern(false)?),
-            "StringLike" | "StringNotLike" => Operand::Text(pattern(true)?),
-            "StringEqualsIgnoreCase" | "StringNotEqualsIgnoreCase" => {
-                Operand::Caseless(pattern(false)?)
+            "StringEquals" | "StringNotEquals" | "BinaryEquals" => {
+                ConditionValue::Text(pattern(false)?)
             }
-            "ArnEquals" | "ArnLike" | "ArnNotEquals" | "ArnNotLike" => Operand::Arn(pattern(true)?),
-            "Bool" => Operand::Caseless(truth().and_then(|_| pattern(false))?),
-            "Null" => Operand::Null(truth()?),
+            "StringLike" | "StringNotLike" => ConditionValue::Text(pattern(true)?),
+            "StringEqualsIgnoreCase" | "StringNotEqualsIgnoreCase" => {
+                ConditionValue::Caseless(pattern(false)?)
+            }
+            "ArnEquals" | "ArnLike" | "ArnNotEquals" | "ArnNotLike" => {
+                ConditionValue::Arn(pattern(true)?)
+            }
+            "Bool" => ConditionValue::Caseless(truth().and_then(|_| pattern(false))?),
+            "Null" => ConditionValue::Null(truth()?),
             "IpAddress" | "NotIpAddress" => {
                 let network = value
                     .parse()
                     .or_else(|_| value.parse::<IpAddr>().map(IpNet::from));
-                Operand::Network(network.map_err(|_| unfit())?)
+                ConditionValue::Network(network.map_err(|_| unfit())?)
             }
             _ => {
-                return Err(Malformed(format!(
+                return Err(MalformedPolicy(format!(
                     "The condition operator {operator:.64} is not known."
                 )));
             }
         })
     }
 
-    fn matches(&self, value: &str, facts: &Facts<'_>) -> bool {
+    fn matches(&self, value: &str, facts: &EvaluationContext<'_>) -> bool {
         match self {
-            Operand::Text(pattern) => pattern.resolve(facts).is_some_and(|own| glob(&own, value)),
-            Operand::Arn(pattern) => pattern
+            ConditionValue::Text(pattern) => {
+                pattern.resolve(facts).is_some_and(|own| glob(&own, value))
+            }
+            ConditionValue::Arn(pattern) => pattern
                 .resolve(facts)
                 .is_some_and(|own| glob_arn(&own, value)),
-            Operand::Caseless(pattern) => pattern.resolve(facts).is_some_and(|own| {
+            ConditionValue::Caseless(pattern) => pattern.resolve(facts).is_some_and(|own| {
                 String::from_utf8_lossy(&own).to_lowercase() == value.to_lowercase()
             }),
-            Operand::Number(wanted, own) => number(value)
+            ConditionValue::Number(wanted, own) => number(value)
                 .and_then(|it| it.partial_cmp(own))
                 .is_some_and(|order| wanted.contains(&order)),
-            Operand::Date(wanted, own) => {
+            ConditionValue::Date(wanted, own) => {
                 millis(value).is_some_and(|it| wanted.contains(&it.cmp(own)))
             }
-            Operand::Network(network) => {
+            ConditionValue::Network(network) => {
                 value.parse().is_ok_and(|ip: IpAddr| network.contains(&ip))
             }
-            Operand::Null(wants_none) => !wants_none,
+            ConditionValue::Null(wants_none) => !wants_none,
         }
     }
 }

@@ -2,18 +2,18 @@
 
 use std::borrow::Cow;
 
-use crate::document::Malformed;
-use crate::keys::OF_SERVICES;
+use crate::condition_keys::OF_SERVICES;
+use crate::document::MalformedPolicy;
 use crate::missing_keys::MISSING;
-use crate::need::{Depth, Need, Unknown};
-use crate::permissions::{Circumstances, Permissions, Principal};
+use crate::permissions::{CallerPermissions, GlobalConditionContext, Principal};
+use crate::required_permission::{ContextDepth, RequiredPermission, UnknownContext};
 
 /// The source of an IAM condition key's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Source {
-    /// The called service supplies the condition key's values, in [`Need::keys`].
+enum ConditionKeySource {
+    /// The called service supplies the condition key's values, in [`RequiredPermission::keys`].
     Request,
-    /// The condition key's values describe the caller, and are in [`Permissions::keys`].
+    /// The condition key's values describe the caller, and are in [`CallerPermissions::keys`].
     Caller,
     Account,
     CalledVia,
@@ -35,45 +35,45 @@ enum Source {
 
 /// IAM's global condition keys, grouped by the source of their values. A name that ends with `/` is a prefix.
 #[rustfmt::skip]
-const GLOBAL: &[(Source, &[&str])] = &[
-    (Source::Account, &["PrincipalAccount", "ResourceAccount"]),
-    (Source::CalledVia, &["CalledVia"]),
-    (Source::CalledViaFirst, &["CalledViaFirst"]),
-    (Source::CalledViaLast, &["CalledViaLast"]),
-    (Source::CurrentTime, &["CurrentTime"]),
-    (Source::EpochTime, &["EpochTime"]),
-    (Source::PrincipalArn, &["PrincipalArn"]),
-    (Source::PrincipalIsService, &["PrincipalIsAWSService"]),
-    (Source::PrincipalType, &["PrincipalType"]),
-    (Source::Region, &["RequestedRegion"]),
-    (Source::SecureTransport, &["SecureTransport"]),
-    (Source::Address, &["SourceIp"]),
-    (Source::UserAgent, &["UserAgent"]),
-    (Source::UserId, &["userid"]),
-    (Source::UserName, &["username"]),
-    (Source::ViaService, &["ViaAWSService"]),
-    (Source::Caller, &["MultiFactorAuthPresent", "PrincipalTag/", "SourceIdentity", "TokenIssueTime"]),
+const GLOBAL: &[(ConditionKeySource, &[&str])] = &[
+    (ConditionKeySource::Account, &["PrincipalAccount", "ResourceAccount"]),
+    (ConditionKeySource::CalledVia, &["CalledVia"]),
+    (ConditionKeySource::CalledViaFirst, &["CalledViaFirst"]),
+    (ConditionKeySource::CalledViaLast, &["CalledViaLast"]),
+    (ConditionKeySource::CurrentTime, &["CurrentTime"]),
+    (ConditionKeySource::EpochTime, &["EpochTime"]),
+    (ConditionKeySource::PrincipalArn, &["PrincipalArn"]),
+    (ConditionKeySource::PrincipalIsService, &["PrincipalIsAWSService"]),
+    (ConditionKeySource::PrincipalType, &["PrincipalType"]),
+    (ConditionKeySource::Region, &["RequestedRegion"]),
+    (ConditionKeySource::SecureTransport, &["SecureTransport"]),
+    (ConditionKeySource::Address, &["SourceIp"]),
+    (ConditionKeySource::UserAgent, &["UserAgent"]),
+    (ConditionKeySource::UserId, &["userid"]),
+    (ConditionKeySource::UserName, &["username"]),
+    (ConditionKeySource::ViaService, &["ViaAWSService"]),
+    (ConditionKeySource::Caller, &["MultiFactorAuthPresent", "PrincipalTag/", "SourceIdentity", "TokenIssueTime"]),
     // These have values when a service assumes a role.
-    (Source::Caller, &["PrincipalServiceName", "PrincipalServiceNamesList", "SourceAccount", "SourceArn"]),
+    (ConditionKeySource::Caller, &["PrincipalServiceName", "PrincipalServiceNamesList", "SourceAccount", "SourceArn"]),
 ];
 
 /// A condition key of a policy.
 #[derive(Debug, Clone)]
-pub(crate) struct Key {
+pub(crate) struct ParsedConditionKey {
     /// The IAM condition key's name, in lower case.
     name: String,
-    source: Source,
+    source: ConditionKeySource,
     /// Whether it never has a value, other than in a policy simulation.
     is_missing: bool,
 }
 
-impl Key {
+impl ParsedConditionKey {
     /// Parses a condition key. Rejects a key that AWS does not document for one of Quorate's services, since a Deny with a
     /// misspelled key would never apply. Keys of other services are accepted.
-    pub(crate) fn parse(text: &str) -> Result<Key, Malformed> {
+    pub(crate) fn parse(text: &str) -> Result<ParsedConditionKey, MalformedPolicy> {
         let name = text.to_ascii_lowercase();
         let unknown = || {
-            Malformed(format!(
+            MalformedPolicy(format!(
                 "Quorate cannot evaluate the condition key {text:.128}."
             ))
         };
@@ -95,18 +95,20 @@ impl Key {
             .find(|(_, names)| service == "aws" && is_among(names))
         {
             Some((source, _)) => *source,
-            None if name == "kms:calleraccount" => Source::Account,
-            None if is_listed && service == "aws" && !rest.contains('/') => Source::Caller,
-            None if is_listed => Source::Request,
+            None if name == "kms:calleraccount" => ConditionKeySource::Account,
+            None if is_listed && service == "aws" && !rest.contains('/') => {
+                ConditionKeySource::Caller
+            }
+            None if is_listed => ConditionKeySource::Request,
             None if OF_SERVICES
                 .iter()
                 .any(|(own, keys)| *own == service && !is_among(keys)) =>
             {
                 return Err(unknown());
             }
-            None => Source::Request,
+            None => ConditionKeySource::Request,
         };
-        Ok(Key {
+        Ok(ParsedConditionKey {
             name,
             source,
             is_missing,
@@ -120,83 +122,96 @@ impl Key {
 
     /// Whether the called service supplies this IAM condition key's values.
     pub(crate) fn is_of_request(&self) -> bool {
-        self.source == Source::Request
+        self.source == ConditionKeySource::Request
     }
 
-    pub(crate) fn depth(&self) -> Depth {
+    pub(crate) fn depth(&self) -> ContextDepth {
         if !self.is_of_request() {
-            Depth::Resources
+            ContextDepth::Resources
         } else if self
             .name
-            .eq_ignore_ascii_case(crate::keys::dynamodb::LeadingKeys.0)
+            .eq_ignore_ascii_case(crate::condition_keys::dynamodb::LeadingKeys.0)
         {
-            Depth::LeadingKeys
+            ContextDepth::LeadingKeys
         } else {
-            Depth::Keys
+            ContextDepth::Keys
         }
     }
 
-    pub(crate) fn is_unknown_in(&self, need: &Need) -> bool {
+    pub(crate) fn is_unknown_in(&self, need: &RequiredPermission) -> bool {
         self.is_of_request()
             && match need.unknown {
-                Unknown::Nothing => false,
-                Unknown::ServiceKeys => {
+                UnknownContext::Nothing => false,
+                UnknownContext::ServiceKeys => {
                     self.name.split(':').next() == need.action.split(':').next()
                 }
-                Unknown::Keys | Unknown::Resource => true,
+                UnknownContext::Keys | UnknownContext::Resource => true,
             }
     }
 }
 
 /// The context for evaluating one required permission of one call.
-pub(crate) struct Facts<'a> {
-    pub(crate) permissions: &'a Permissions,
-    pub(crate) need: &'a Need,
-    pub(crate) circumstances: &'a Circumstances<'a>,
+pub(crate) struct EvaluationContext<'a> {
+    pub(crate) permissions: &'a CallerPermissions,
+    pub(crate) need: &'a RequiredPermission,
+    pub(crate) circumstances: &'a GlobalConditionContext<'a>,
 }
 
-impl Facts<'_> {
+impl EvaluationContext<'_> {
     /// The values of a condition key in this request; empty if the key is absent.
-    pub(crate) fn values(&self, key: &Key) -> Vec<Cow<'_, str>> {
-        let Facts {
+    pub(crate) fn values(&self, key: &ParsedConditionKey) -> Vec<Cow<'_, str>> {
+        let EvaluationContext {
             permissions,
             need,
             circumstances: call,
         } = *self;
         let one: Option<Cow<'_, str>> = match (key.source, &permissions.principal) {
-            (Source::Request, _) => return listed(&need.keys, key),
+            (ConditionKeySource::Request, _) => return listed(&need.keys, key),
             // The caller may itself be a service, such as a stack, that acts for a user.
-            (Source::CalledVia, _) => {
+            (ConditionKeySource::CalledVia, _) => {
                 let mut chain = listed(&permissions.keys, key);
                 chain.extend(need.via.as_ref().map(Cow::from));
                 return chain;
             }
-            (Source::CalledViaFirst, _) => listed(&permissions.keys, key)
+            (ConditionKeySource::CalledViaFirst, _) => listed(&permissions.keys, key)
                 .pop()
                 .or(need.via.as_ref().map(Cow::from)),
-            (Source::CalledViaLast, _) if need.via.is_some() => need.via.as_ref().map(Cow::from),
-            (Source::ViaService, _) => listed(&permissions.keys, key)
+            (ConditionKeySource::CalledViaLast, _) if need.via.is_some() => {
+                need.via.as_ref().map(Cow::from)
+            }
+            (ConditionKeySource::ViaService, _) => listed(&permissions.keys, key)
                 .pop()
                 .or_else(|| Some(need.via.is_some().to_string().into())),
-            (Source::EpochTime, _) => Some(call.now_s.to_string().into()),
-            (Source::CurrentTime, _) => jiff::Timestamp::from_second(call.now_s.cast_signed())
-                .ok()
-                .map(|at| at.to_string().into()),
-            (Source::Region, _) => Some(need.region.as_deref().unwrap_or(call.region).into()),
-            (Source::SecureTransport, _) => {
+            (ConditionKeySource::EpochTime, _) => Some(call.now_s.to_string().into()),
+            (ConditionKeySource::CurrentTime, _) => {
+                jiff::Timestamp::from_second(call.now_s.cast_signed())
+                    .ok()
+                    .map(|at| at.to_string().into())
+            }
+            (ConditionKeySource::Region, _) => {
+                Some(need.region.as_deref().unwrap_or(call.region).into())
+            }
+            (ConditionKeySource::SecureTransport, _) => {
                 Some((call.is_secure || need.via.is_some()).to_string().into())
             }
-            (Source::Address, _) => call.source.map(|ip| ip.to_canonical().to_string().into()),
-            (Source::UserAgent, _) => call.user_agent.map(Cow::from),
-            (Source::Account, _) => Some(Cow::from(&permissions.account)),
-            (Source::PrincipalArn, Principal::Role(text))
-            | (Source::UserName, Principal::User(text)) => Some(text.into()),
-            (Source::PrincipalArn, _) => Some(Cow::from(&permissions.arn)),
-            (Source::PrincipalType, Principal::Role(_)) => Some("AssumedRole".into()),
-            (Source::PrincipalType, _) => Some("User".into()),
-            (Source::PrincipalIsService, _) => Some("false".into()),
-            (Source::UserId, _) => Some(Cow::from(&permissions.id)),
-            (Source::Caller | Source::CalledViaLast | Source::UserName, _) => {
+            (ConditionKeySource::Address, _) => {
+                call.source.map(|ip| ip.to_canonical().to_string().into())
+            }
+            (ConditionKeySource::UserAgent, _) => call.user_agent.map(Cow::from),
+            (ConditionKeySource::Account, _) => Some(Cow::from(&permissions.account)),
+            (ConditionKeySource::PrincipalArn, Principal::Role(text))
+            | (ConditionKeySource::UserName, Principal::User(text)) => Some(text.into()),
+            (ConditionKeySource::PrincipalArn, _) => Some(Cow::from(&permissions.arn)),
+            (ConditionKeySource::PrincipalType, Principal::Role(_)) => Some("AssumedRole".into()),
+            (ConditionKeySource::PrincipalType, _) => Some("User".into()),
+            (ConditionKeySource::PrincipalIsService, _) => Some("false".into()),
+            (ConditionKeySource::UserId, _) => Some(Cow::from(&permissions.id)),
+            (
+                ConditionKeySource::Caller
+                | ConditionKeySource::CalledViaLast
+                | ConditionKeySource::UserName,
+                _,
+            ) => {
                 return listed(&permissions.keys, key);
             }
         };
@@ -204,7 +219,7 @@ impl Facts<'_> {
     }
 }
 
-fn listed<'a>(all: &'a [(impl AsRef<str>, String)], key: &Key) -> Vec<Cow<'a, str>> {
+fn listed<'a>(all: &'a [(impl AsRef<str>, String)], key: &ParsedConditionKey) -> Vec<Cow<'a, str>> {
     let own = all
         .iter()
         .filter(|(name, _)| name.as_ref().eq_ignore_ascii_case(&key.name));

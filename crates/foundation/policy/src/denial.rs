@@ -4,7 +4,7 @@ use std::fmt;
 
 /// The kind of policy that refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Layer {
+pub enum DenyingPolicyKind {
     /// One of the caller's identity-based policies.
     Identity,
     /// The resource-based policy denied the request.
@@ -24,7 +24,7 @@ pub struct Denial {
     pub(crate) action: String,
     pub(crate) resource: String,
     /// The kind of policy that has a Deny, or lacks an Allow.
-    pub layer: Layer,
+    pub layer: DenyingPolicyKind,
     /// The Deny that decided, as in `statement 2 of the policy ops`.
     pub statement: Option<String>,
 }
@@ -42,11 +42,11 @@ impl fmt::Display for Denial {
             "User: {caller} is not authorized to perform: {action} on resource: {resource:.2048} "
         )?;
         let (article, layer) = match self.layer {
-            Layer::Identity => ("an", "identity-based policy"),
-            Layer::Resource => ("a", "resource-based policy"),
-            Layer::Trust => ("the", "role trust policy"),
-            Layer::Boundary => ("a", "permissions boundary"),
-            Layer::Session => ("a", "session policy"),
+            DenyingPolicyKind::Identity => ("an", "identity-based policy"),
+            DenyingPolicyKind::Resource => ("a", "resource-based policy"),
+            DenyingPolicyKind::Trust => ("the", "role trust policy"),
+            DenyingPolicyKind::Boundary => ("a", "permissions boundary"),
+            DenyingPolicyKind::Session => ("a", "session policy"),
         };
         match &self.statement {
             Some(statement) => write!(f, "with an explicit deny in {article} {layer}: {statement}"),

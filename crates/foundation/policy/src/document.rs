@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::condition::Condition;
-use crate::context::Key;
-use crate::need::Depth;
-use crate::pattern::{Pattern, wildcards};
+use crate::context::ParsedConditionKey;
+use crate::pattern::{WildcardPattern, wildcards};
+use crate::required_permission::ContextDepth;
 use crate::strict_json;
 
 /// IAM's bound on any document, white space included. Services have lower ones.
@@ -27,7 +27,7 @@ const ELEMENTS: [&str; 9] = [
 
 /// The kind of an IAM policy, by what it is attached to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Kind {
+pub enum PolicyDocumentKind {
     /// An identity policy, of a user, group, role or session. It names no principal.
     Identity,
     /// The policy of a table or a secret. An Allow in either it or the caller's policy is enough.
@@ -41,21 +41,24 @@ pub enum Kind {
 /// The error message for a policy document that is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Malformed(pub(crate) String);
+pub struct MalformedPolicy(pub(crate) String);
 
 /// A parsed policy.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(from = "(String, Kind)", into = "(String, Kind)")]
+#[serde(
+    from = "(String, PolicyDocumentKind)",
+    into = "(String, PolicyDocumentKind)"
+)]
 pub struct Policy {
     text: String,
-    pub(crate) kind: Kind,
+    pub(crate) kind: PolicyDocumentKind,
     pub(crate) statements: Vec<Statement>,
-    depth: Depth,
+    depth: ContextDepth,
 }
 
 /// An element such as `Action`, or its `Not` form.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Listed<T> {
+pub(crate) struct NegatableElement<T> {
     pub(crate) items: Vec<T>,
     pub(crate) is_negated: bool,
 }
@@ -66,10 +69,10 @@ pub(crate) struct Statement {
     pub(crate) label: String,
     pub(crate) denies: bool,
     /// The statement's `AWS` principals. Other kinds are dropped, since no caller is a service or a federated user.
-    pub(crate) principals: Option<Listed<String>>,
+    pub(crate) principals: Option<NegatableElement<String>>,
     /// The action patterns, in lower case.
-    pub(crate) actions: Listed<Vec<u8>>,
-    pub(crate) resources: Option<Listed<Pattern>>,
+    pub(crate) actions: NegatableElement<Vec<u8>>,
+    pub(crate) resources: Option<NegatableElement<WildcardPattern>>,
     pub(crate) conditions: Vec<Condition>,
 }
 
@@ -78,10 +81,11 @@ impl Policy {
     ///
     /// # Errors
     /// It breaks IAM's grammar, or has an element, an operator or a condition key that cannot be evaluated.
-    pub fn parse(text: &str, kind: Kind) -> Result<Policy, Malformed> {
+    pub fn parse(text: &str, kind: PolicyDocumentKind) -> Result<Policy, MalformedPolicy> {
         require(text.len() <= BYTES_MAX, "The policy is too large.")?;
-        let root = strict_json::parse(text)
-            .map_err(|error| Malformed(format!("This policy contains invalid Json: {error}.")))?;
+        let root = strict_json::parse(text).map_err(|error| {
+            MalformedPolicy(format!("This policy contains invalid Json: {error}."))
+        })?;
         only(&root, &["Version", "Id", "Statement"])?;
         let version = &root["Version"];
         let has_variables = version == "2012-10-17";
@@ -92,7 +96,7 @@ impl Policy {
         let mut statements: Vec<Statement> = Vec::new();
         for given in items(&root["Statement"]) {
             let statement = Statement::parse(given, statements.len() + 1, kind, has_variables)?;
-            let is_unique = kind == Kind::Key
+            let is_unique = kind == PolicyDocumentKind::Key
                 || statements
                     .iter()
                     .all(|other| other.label != statement.label);
@@ -104,11 +108,14 @@ impl Policy {
         }
         // A table's policy may have no statement: earlier releases accept that, and it changes nobody's permissions.
         require(
-            kind == Kind::Resource || !statements.is_empty(),
+            kind == PolicyDocumentKind::Resource || !statements.is_empty(),
             "The policy has no statement.",
         )?;
         let keys = statements.iter().flat_map(Statement::keys);
-        let depth = keys.map(Key::depth).max().unwrap_or_default();
+        let depth = keys
+            .map(ParsedConditionKey::depth)
+            .max()
+            .unwrap_or_default();
         Ok(Policy {
             text: text.to_owned(),
             kind,
@@ -119,13 +126,13 @@ impl Policy {
 
     /// Parses a document that is already stored. One that cannot be evaluated denies everything, and its refusals say why.
     #[must_use]
-    pub fn stored(text: &str, kind: Kind) -> Policy {
+    pub fn stored(text: &str, kind: PolicyDocumentKind) -> Policy {
         Policy::parse(text, kind).unwrap_or_else(|why| {
             let statement = Statement {
                 label: format!("that cannot be read ({why})"),
                 denies: true,
                 principals: None,
-                actions: Listed {
+                actions: NegatableElement {
                     items: Vec::new(),
                     is_negated: true,
                 },
@@ -136,14 +143,14 @@ impl Policy {
                 text: text.to_owned(),
                 kind,
                 statements: vec![statement],
-                depth: Depth::Resources,
+                depth: ContextDepth::Resources,
             }
         })
     }
 
     /// How much request context, such as condition keys, evaluating this policy needs.
     #[must_use]
-    pub fn depth(&self) -> Depth {
+    pub fn depth(&self) -> ContextDepth {
         self.depth
     }
 
@@ -153,12 +160,12 @@ impl Policy {
         // A statement for other kinds of principal, such as a federated user, applies to no caller anyway.
         let applies = |statement: &&Statement| {
             let principals = statement.principals.as_ref();
-            self.kind == Kind::Trust
+            self.kind == PolicyDocumentKind::Trust
                 || principals.is_none_or(|listed| listed.is_negated || !listed.items.is_empty())
         };
         let statements = self.statements.iter().filter(applies);
         let uses = statements.flat_map(|statement| {
-            let missing = statement.keys().filter_map(Key::if_missing);
+            let missing = statement.keys().filter_map(ParsedConditionKey::if_missing);
             missing.map(|key| format!("{key} in statement {}", statement.label))
         });
         let uses = Vec::from_iter(BTreeSet::from_iter(uses)).join(", ");
@@ -168,31 +175,33 @@ impl Policy {
     }
 }
 
-impl From<(String, Kind)> for Policy {
-    fn from((text, kind): (String, Kind)) -> Policy {
+impl From<(String, PolicyDocumentKind)> for Policy {
+    fn from((text, kind): (String, PolicyDocumentKind)) -> Policy {
         Policy::stored(&text, kind)
     }
 }
 
-impl From<Policy> for (String, Kind) {
-    fn from(policy: Policy) -> (String, Kind) {
+impl From<Policy> for (String, PolicyDocumentKind) {
+    fn from(policy: Policy) -> (String, PolicyDocumentKind) {
         (policy.text, policy.kind)
     }
 }
 
 impl Statement {
-    fn keys(&self) -> impl Iterator<Item = &Key> {
+    fn keys(&self) -> impl Iterator<Item = &ParsedConditionKey> {
         let resources = self.resources.iter().flat_map(|listed| &listed.items);
         let of_conditions = self.conditions.iter().flat_map(Condition::keys);
-        resources.flat_map(Pattern::keys).chain(of_conditions)
+        resources
+            .flat_map(WildcardPattern::keys)
+            .chain(of_conditions)
     }
 
     fn parse(
         given: &Value,
         number: usize,
-        kind: Kind,
+        kind: PolicyDocumentKind,
         has_variables: bool,
-    ) -> Result<Statement, Malformed> {
+    ) -> Result<Statement, MalformedPolicy> {
         only(given, &ELEMENTS)?;
         let denies = given["Effect"] == "Deny";
         require(
@@ -210,14 +219,16 @@ impl Statement {
                 .collect()
         })?;
         match kind {
-            Kind::Identity => require(
+            PolicyDocumentKind::Identity => require(
                 principals.is_none(),
                 "Policy document should not specify a principal.",
             )?,
             _ => require(principals.is_some(), "Missing required field Principal.")?,
         }
         match kind {
-            Kind::Trust => require(resources.is_none(), "Has prohibited field Resource.")?,
+            PolicyDocumentKind::Trust => {
+                require(resources.is_none(), "Has prohibited field Resource.")?
+            }
             _ => require(
                 resources.is_some(),
                 "Policy statement must contain resources.",
@@ -250,7 +261,7 @@ impl Statement {
             denies,
             principals,
             actions: actions
-                .ok_or_else(|| Malformed("Policy statement must contain actions.".into()))?,
+                .ok_or_else(|| MalformedPolicy("Policy statement must contain actions.".into()))?,
             resources,
             conditions,
         })
@@ -260,8 +271,8 @@ impl Statement {
 fn listed<T>(
     statement: &Value,
     name: &str,
-    read: impl Fn(&Value) -> Result<Vec<T>, Malformed>,
-) -> Result<Option<Listed<T>>, Malformed> {
+    read: impl Fn(&Value) -> Result<Vec<T>, MalformedPolicy>,
+) -> Result<Option<NegatableElement<T>>, MalformedPolicy> {
     let plain = statement.get(name);
     let negated = statement.get(format!("Not{name}"));
     require(
@@ -269,13 +280,13 @@ fn listed<T>(
         &format!("A statement has either {name} or Not{name}."),
     )?;
     let items = plain.or(negated).map(read).transpose()?;
-    Ok(items.map(|items| Listed {
+    Ok(items.map(|items| NegatableElement {
         items,
         is_negated: negated.is_some(),
     }))
 }
 
-fn action(text: &str) -> Result<Vec<u8>, Malformed> {
+fn action(text: &str) -> Result<Vec<u8>, MalformedPolicy> {
     let is_word = |word: &str, marks: &str| {
         !word.is_empty()
             && word
@@ -292,15 +303,15 @@ fn action(text: &str) -> Result<Vec<u8>, Malformed> {
     Ok(wildcards(&text.to_ascii_lowercase()))
 }
 
-fn resource(text: &str, has_variables: bool) -> Result<Pattern, Malformed> {
+fn resource(text: &str, has_variables: bool) -> Result<WildcardPattern, MalformedPolicy> {
     require(
         text == "*" || text.starts_with("arn:"),
         &format!("Resource {text:.128} must be in ARN format or \"*\"."),
     )?;
-    Pattern::parse(text, true, has_variables)
+    WildcardPattern::parse(text, true, has_variables)
 }
 
-fn principals(value: &Value) -> Result<Vec<String>, Malformed> {
+fn principals(value: &Value) -> Result<Vec<String>, MalformedPolicy> {
     if value == "*" {
         return texts(value);
     }
@@ -318,24 +329,24 @@ fn principals(value: &Value) -> Result<Vec<String>, Malformed> {
     Ok(names)
 }
 
-fn require(holds: bool, sentence: &str) -> Result<(), Malformed> {
+fn require(holds: bool, sentence: &str) -> Result<(), MalformedPolicy> {
     holds
         .then_some(())
-        .ok_or_else(|| Malformed(sentence.to_owned()))
+        .ok_or_else(|| MalformedPolicy(sentence.to_owned()))
 }
 
-fn object(value: &Value) -> Result<&Map<String, Value>, Malformed> {
+fn object(value: &Value) -> Result<&Map<String, Value>, MalformedPolicy> {
     value
         .as_object()
-        .ok_or_else(|| Malformed("Syntax errors in policy: an object is expected.".into()))
+        .ok_or_else(|| MalformedPolicy("Syntax errors in policy: an object is expected.".into()))
 }
 
-fn only(value: &Value, known: &[&str]) -> Result<(), Malformed> {
+fn only(value: &Value, known: &[&str]) -> Result<(), MalformedPolicy> {
     match object(value)?
         .keys()
         .find(|name| !known.contains(&name.as_str()))
     {
-        Some(name) => Err(Malformed(format!(
+        Some(name) => Err(MalformedPolicy(format!(
             "Syntax errors in policy: the element {name:.64} is not known."
         ))),
         None => Ok(()),
@@ -351,7 +362,7 @@ fn items(value: &Value) -> &[Value] {
     }
 }
 
-fn texts(value: &Value) -> Result<Vec<String>, Malformed> {
+fn texts(value: &Value) -> Result<Vec<String>, MalformedPolicy> {
     require(
         !items(value).is_empty(),
         "Syntax errors in policy: a list is empty.",
@@ -359,7 +370,7 @@ fn texts(value: &Value) -> Result<Vec<String>, Malformed> {
     let text = |item: &Value| match item {
         Value::String(text) => Ok(text.clone()),
         Value::Bool(_) | Value::Number(_) => Ok(item.to_string()),
-        _ => Err(Malformed(
+        _ => Err(MalformedPolicy(
             "Syntax errors in policy: a string is expected.".into(),
         )),
     };

@@ -1,19 +1,19 @@
 //! The decision, within one account: a Deny anywhere wins, and otherwise an Allow is needed.
 
-use crate::context::Facts;
-use crate::denial::{Denial, Layer};
-use crate::document::{Kind, Listed, Policy, Statement};
-use crate::need::{Demand, Need, Unknown};
-use crate::pattern::{Pattern, glob, overlaps, wildcards};
-use crate::permissions::{Circumstances, Named, Permissions, Principal};
-use crate::scope::Scope;
+use crate::allowed_resources::AllowedResources;
+use crate::context::EvaluationContext;
+use crate::denial::{Denial, DenyingPolicyKind};
+use crate::document::{NegatableElement, Policy, PolicyDocumentKind, Statement};
+use crate::pattern::{WildcardPattern, glob, overlaps, wildcards};
+use crate::permissions::{CallerPermissions, GlobalConditionContext, NamedPolicy, Principal};
+use crate::required_permission::{AllowRequirement, RequiredPermission, UnknownContext};
 
 /// Actions that need no permission. At AWS no policy can deny them.
 const FREE: [&str; 2] = ["sts:GetCallerIdentity", "sts:GetSessionToken"];
 
 /// How specifically a statement's `Principal` matches the caller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Grant {
+enum PrincipalMatch {
     None,
     /// The resource policy's `Principal` names only the caller's account. That leaves the decision to the caller's identity
     /// policies.
@@ -23,40 +23,47 @@ enum Grant {
     Caller,
 }
 
-impl Permissions {
+impl CallerPermissions {
     /// Evaluates the policies for one required permission.
     ///
     /// # Errors
     /// The policies refuse it.
-    pub fn evaluate(&self, need: &Need, circumstances: &Circumstances<'_>) -> Result<(), Denial> {
+    pub fn evaluate(
+        &self,
+        need: &RequiredPermission,
+        circumstances: &GlobalConditionContext<'_>,
+    ) -> Result<(), Denial> {
         if self.is_root()
-            || (need.unknown != Unknown::Resource && FREE.contains(&need.action.as_str()))
+            || (need.unknown != UnknownContext::Resource && FREE.contains(&need.action.as_str()))
         {
             return Ok(());
         }
-        let trial = Trial::new(self, need, circumstances);
-        let by_identity = trial.allows(Layer::Identity, &self.policies)?;
-        let by_boundary =
-            self.boundary.is_none() || trial.allows(Layer::Boundary, self.boundary.as_slice())?;
-        let by_session = self.session.is_empty() || trial.allows(Layer::Session, &self.session)?;
-        let mut grant = Grant::None;
+        let trial = PermissionEvaluation::new(self, need, circumstances);
+        let by_identity = trial.allows(DenyingPolicyKind::Identity, &self.policies)?;
+        let by_boundary = self.boundary.is_none()
+            || trial.allows(DenyingPolicyKind::Boundary, self.boundary.as_slice())?;
+        let by_session =
+            self.session.is_empty() || trial.allows(DenyingPolicyKind::Session, &self.session)?;
+        let mut grant = PrincipalMatch::None;
         if let Some(policy) = &need.policy {
-            let layer = if policy.kind == Kind::Trust {
-                Layer::Trust
+            let layer = if policy.kind == PolicyDocumentKind::Trust {
+                DenyingPolicyKind::Trust
             } else {
-                Layer::Resource
+                DenyingPolicyKind::Resource
             };
             grant = trial.grant(layer, "of the resource", policy)?;
-            if grant == Grant::None && policy.kind != Kind::Resource {
+            if grant == PrincipalMatch::None && policy.kind != PolicyDocumentKind::Resource {
                 return Err(trial.denial(layer, None));
             }
         }
         let lacking = match grant {
-            Grant::Caller => return Ok(()),
-            _ if need.demand != Demand::Allow => return Ok(()),
-            Grant::None | Grant::Account if !by_identity => Layer::Identity,
-            _ if !by_boundary => Layer::Boundary,
-            _ if !by_session => Layer::Session,
+            PrincipalMatch::Caller => return Ok(()),
+            _ if need.demand != AllowRequirement::Allow => return Ok(()),
+            PrincipalMatch::None | PrincipalMatch::Account if !by_identity => {
+                DenyingPolicyKind::Identity
+            }
+            _ if !by_boundary => DenyingPolicyKind::Boundary,
+            _ if !by_session => DenyingPolicyKind::Session,
             _ => return Ok(()),
         };
         Err(trial.denial(lacking, None))
@@ -68,16 +75,19 @@ impl Permissions {
     /// The first refusal.
     pub fn evaluate_all(
         &self,
-        needs: &[Need],
-        circumstances: &Circumstances<'_>,
+        needs: &[RequiredPermission],
+        circumstances: &GlobalConditionContext<'_>,
     ) -> Result<(), Denial> {
         let is_spared = |action: &str| {
             let mut sufficient = needs
                 .iter()
-                .filter(|it| it.demand == Demand::Sufficient && it.action == action);
+                .filter(|it| it.demand == AllowRequirement::Sufficient && it.action == action);
             sufficient.any(|it| {
-                self.evaluate(&it.clone().demanding(Demand::Allow), circumstances)
-                    .is_ok()
+                self.evaluate(
+                    &it.clone().demanding(AllowRequirement::Allow),
+                    circumstances,
+                )
+                .is_ok()
             })
         };
         needs
@@ -96,7 +106,7 @@ impl Permissions {
             it.denies
                 && it.conditions.is_empty()
                 && it.resources.as_ref().is_some_and(|listed| {
-                    !listed.is_negated && listed.items.iter().any(Pattern::is_everything)
+                    !listed.is_negated && listed.items.iter().any(WildcardPattern::is_everything)
                 })
         };
         let narrowing = [self.boundary.as_slice(), &self.session]
@@ -122,12 +132,16 @@ impl Permissions {
 
     /// All resources on which the caller's own policies allow the action of this required permission.
     #[must_use]
-    pub fn scope(&self, need: &Need, circumstances: &Circumstances<'_>) -> Scope {
-        let trial = Trial::new(self, need, circumstances);
+    pub fn scope(
+        &self,
+        need: &RequiredPermission,
+        circumstances: &GlobalConditionContext<'_>,
+    ) -> AllowedResources {
+        let trial = PermissionEvaluation::new(self, need, circumstances);
         let narrowing = [self.boundary.as_slice(), &self.session]
             .into_iter()
             .filter(|layer| !layer.is_empty());
-        let mut scope = Scope::default();
+        let mut scope = AllowedResources::default();
         for layer in narrowing.chain([self.policies.as_slice()]) {
             let mut allowed = Vec::new();
             for statement in layer.iter().flat_map(|(_, policy)| &policy.statements) {
@@ -140,7 +154,7 @@ impl Permissions {
                     } else {
                         &mut allowed
                     };
-                    list.push(Listed {
+                    list.push(NegatableElement {
                         items: patterns
                             .filter_map(|pattern| Some(pattern.resolve(&trial.facts)?.into_owned()))
                             .collect(),
@@ -157,21 +171,21 @@ impl Permissions {
     }
 }
 
-struct Trial<'a> {
+struct PermissionEvaluation<'a> {
     /// The action, in lower case.
     action: String,
-    facts: Facts<'a>,
+    facts: EvaluationContext<'a>,
 }
 
-impl<'a> Trial<'a> {
+impl<'a> PermissionEvaluation<'a> {
     fn new(
-        permissions: &'a Permissions,
-        need: &'a Need,
-        circumstances: &'a Circumstances<'a>,
-    ) -> Trial<'a> {
-        Trial {
+        permissions: &'a CallerPermissions,
+        need: &'a RequiredPermission,
+        circumstances: &'a GlobalConditionContext<'a>,
+    ) -> PermissionEvaluation<'a> {
+        PermissionEvaluation {
             action: need.action.to_ascii_lowercase(),
-            facts: Facts {
+            facts: EvaluationContext {
                 permissions,
                 need,
                 circumstances,
@@ -179,8 +193,8 @@ impl<'a> Trial<'a> {
         }
     }
 
-    fn denial(&self, layer: Layer, statement: Option<String>) -> Denial {
-        let Facts {
+    fn denial(&self, layer: DenyingPolicyKind, statement: Option<String>) -> Denial {
+        let EvaluationContext {
             permissions, need, ..
         } = self.facts;
         Denial {
@@ -192,14 +206,19 @@ impl<'a> Trial<'a> {
         }
     }
 
-    fn allows(&self, layer: Layer, policies: &[Named]) -> Result<bool, Denial> {
+    fn allows(&self, layer: DenyingPolicyKind, policies: &[NamedPolicy]) -> Result<bool, Denial> {
         policies.iter().try_fold(false, |allows, (name, policy)| {
-            Ok(self.grant(layer, name, policy)? != Grant::None || allows)
+            Ok(self.grant(layer, name, policy)? != PrincipalMatch::None || allows)
         })
     }
 
-    fn grant(&self, layer: Layer, name: &str, policy: &Policy) -> Result<Grant, Denial> {
-        let mut best = Grant::None;
+    fn grant(
+        &self,
+        layer: DenyingPolicyKind,
+        name: &str,
+        policy: &Policy,
+    ) -> Result<PrincipalMatch, Denial> {
+        let mut best = PrincipalMatch::None;
         for statement in policy
             .statements
             .iter()
@@ -208,8 +227,8 @@ impl<'a> Trial<'a> {
             let grant = statement
                 .principals
                 .as_ref()
-                .map_or(Grant::Caller, |listed| self.names_caller(listed));
-            if statement.denies && grant != Grant::None {
+                .map_or(PrincipalMatch::Caller, |listed| self.names_caller(listed));
+            if statement.denies && grant != PrincipalMatch::None {
                 return Err(self.denial(
                     layer,
                     Some(format!(
@@ -240,7 +259,7 @@ impl<'a> Trial<'a> {
             .all(|condition| condition.holds(&self.facts, statement.denies))
     }
 
-    fn has_action(&self, listed: &Listed<Vec<u8>>, denies: bool) -> bool {
+    fn has_action(&self, listed: &NegatableElement<Vec<u8>>, denies: bool) -> bool {
         let matches = |pattern: &Vec<u8>| match self.action.strip_suffix('*') {
             None => glob(pattern, &self.action),
             // The required action is unknown, as in `s3:*`. An Allow then matches only if it covers the whole service, and a Deny
@@ -253,11 +272,11 @@ impl<'a> Trial<'a> {
         listed.items.iter().any(matches) != listed.is_negated
     }
 
-    fn has_resource(&self, listed: &Listed<Pattern>, denies: bool) -> bool {
+    fn has_resource(&self, listed: &NegatableElement<WildcardPattern>, denies: bool) -> bool {
         let need = self.facts.need;
-        if need.unknown == Unknown::Resource {
+        if need.unknown == UnknownContext::Resource {
             return denies
-                || (!listed.is_negated && listed.items.iter().any(Pattern::is_everything));
+                || (!listed.is_negated && listed.items.iter().any(WildcardPattern::is_everything));
         }
         let mut patterns = listed
             .items
@@ -271,25 +290,32 @@ impl<'a> Trial<'a> {
         patterns.any(|pattern| glob(&pattern, &need.resource)) != listed.is_negated
     }
 
-    fn names_caller(&self, listed: &Listed<String>) -> Grant {
+    fn names_caller(&self, listed: &NegatableElement<String>) -> PrincipalMatch {
         let permissions = self.facts.permissions;
         let grant = |name: &String| {
             let account = name
                 .strip_prefix("arn:aws:iam::")
                 .and_then(|rest| rest.strip_suffix(":root"));
             match &permissions.principal {
-                _ if name == "*" || *name == permissions.arn => Grant::Caller,
-                Principal::Role(role) if role == name => Grant::Role,
-                _ if account.unwrap_or(name) == permissions.account => Grant::Account,
-                _ => Grant::None,
+                _ if name == "*" || *name == permissions.arn => PrincipalMatch::Caller,
+                Principal::Role(role) if role == name => PrincipalMatch::Role,
+                _ if account.unwrap_or(name) == permissions.account => PrincipalMatch::Account,
+                _ => PrincipalMatch::None,
             }
         };
-        let best = listed.items.iter().map(grant).max().unwrap_or(Grant::None);
+        let best = listed
+            .items
+            .iter()
+            .map(grant)
+            .max()
+            .unwrap_or(PrincipalMatch::None);
         match listed.is_negated {
             false => best,
             // AWS's NotPrincipal never exempts a caller that has a boundary.
-            true if best == Grant::Caller && permissions.boundary.is_none() => Grant::None,
-            true => Grant::Caller,
+            true if best == PrincipalMatch::Caller && permissions.boundary.is_none() => {
+                PrincipalMatch::None
+            }
+            true => PrincipalMatch::Caller,
         }
     }
 }

@@ -3,24 +3,26 @@
 //! Pure. Must not know the catalog, HTTP or a clock. Source: "Policy evaluation logic" and the reference of policy elements in the
 //! IAM user guide.
 
+mod allowed_resources;
 mod condition;
+pub mod condition_keys;
 mod context;
 mod denial;
 mod document;
 mod evaluate;
-pub mod keys;
 mod missing_keys;
-mod need;
 mod pattern;
 mod permissions;
-mod scope;
+mod required_permission;
 mod strict_json;
 #[cfg(test)]
 mod tests;
 
-pub use denial::{Denial, Layer};
-pub use document::{Kind, Malformed, Policy};
-pub use need::{Delegation, Demand, Depth, Lookup, Need, ServiceRole};
+pub use allowed_resources::AllowedResources;
+pub use denial::{Denial, DenyingPolicyKind};
+pub use document::{MalformedPolicy, Policy, PolicyDocumentKind};
 pub use pattern::is_like;
-pub use permissions::{Circumstances, Named, Permissions, Principal};
-pub use scope::Scope;
+pub use permissions::{CallerPermissions, GlobalConditionContext, NamedPolicy, Principal};
+pub use required_permission::{
+    AllowRequirement, ContextDepth, OwnerLookup, RequiredPermission, RoleDelegation, ServiceRole,
+};

@@ -2,23 +2,23 @@
 
 use std::borrow::Cow;
 
-use crate::context::{Facts, Key};
-use crate::document::Malformed;
+use crate::context::{EvaluationContext, ParsedConditionKey};
+use crate::document::MalformedPolicy;
 
 /// The internal byte for the wildcard `*`. It never occurs in UTF-8, so the value of a policy variable cannot act as a wildcard.
 const ANY: u8 = 0xff;
 const ONE: u8 = 0xfe;
 
 #[derive(Debug, Clone)]
-enum Piece {
+enum PatternPart {
     Fixed(Vec<u8>),
     /// A policy variable, with its default value.
-    Variable(Key, Option<String>),
+    Variable(ParsedConditionKey, Option<String>),
 }
 
 /// A policy's resource or condition value, which may contain wildcards and policy variables.
 #[derive(Debug, Clone)]
-pub(crate) struct Pattern(Vec<Piece>);
+pub(crate) struct WildcardPattern(Vec<PatternPart>);
 
 /// Whether a text matches a pattern with the wildcards `*` and `?`.
 #[must_use]
@@ -37,14 +37,14 @@ pub(crate) fn wildcards(text: &str) -> Vec<u8> {
         .collect()
 }
 
-impl Pattern {
+impl WildcardPattern {
     pub(crate) fn parse(
         mut text: &str,
         has_wildcards: bool,
         has_variables: bool,
-    ) -> Result<Pattern, Malformed> {
+    ) -> Result<WildcardPattern, MalformedPolicy> {
         let fixed = |text: &str| {
-            Piece::Fixed(if has_wildcards {
+            PatternPart::Fixed(if has_wildcards {
                 wildcards(text)
             } else {
                 text.into()
@@ -52,18 +52,19 @@ impl Pattern {
         };
         let mut pieces = Vec::new();
         while has_variables && let Some((before, rest)) = text.split_once("${") {
-            let malformed = || Malformed(format!("A policy variable in {text:.128} is malformed."));
+            let malformed =
+                || MalformedPolicy(format!("A policy variable in {text:.128} is malformed."));
             let (inner, after) = rest.split_once('}').ok_or_else(malformed)?;
             let variable = match inner.split_once(',') {
-                None if matches!(inner, "*" | "?" | "$") => Piece::Fixed(inner.into()),
-                None => Piece::Variable(Key::parse(inner.trim())?, None),
+                None if matches!(inner, "*" | "?" | "$") => PatternPart::Fixed(inner.into()),
+                None => PatternPart::Variable(ParsedConditionKey::parse(inner.trim())?, None),
                 Some((key, default)) => {
                     let default = default
                         .trim()
                         .strip_prefix('\'')
                         .and_then(|rest| rest.strip_suffix('\''));
-                    Piece::Variable(
-                        Key::parse(key.trim())?,
+                    PatternPart::Variable(
+                        ParsedConditionKey::parse(key.trim())?,
                         Some(default.ok_or_else(malformed)?.to_owned()),
                     )
                 }
@@ -72,31 +73,31 @@ impl Pattern {
             text = after;
         }
         pieces.push(fixed(text));
-        Ok(Pattern(pieces))
+        Ok(WildcardPattern(pieces))
     }
 
     pub(crate) fn is_everything(&self) -> bool {
-        matches!(&self.0[..], [Piece::Fixed(bytes)] if bytes[..] == [ANY])
+        matches!(&self.0[..], [PatternPart::Fixed(bytes)] if bytes[..] == [ANY])
     }
 
     /// The keys of its policy variables.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &Key> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &ParsedConditionKey> {
         self.0.iter().filter_map(|piece| match piece {
-            Piece::Variable(key, _) => Some(key),
-            Piece::Fixed(_) => None,
+            PatternPart::Variable(key, _) => Some(key),
+            PatternPart::Fixed(_) => None,
         })
     }
 
     /// Substitutes the pattern's policy variables. None if one has no single value: such a pattern matches nothing.
-    pub(crate) fn resolve(&self, facts: &Facts<'_>) -> Option<Cow<'_, [u8]>> {
-        if let [Piece::Fixed(bytes)] = &self.0[..] {
+    pub(crate) fn resolve(&self, facts: &EvaluationContext<'_>) -> Option<Cow<'_, [u8]>> {
+        if let [PatternPart::Fixed(bytes)] = &self.0[..] {
             return Some(bytes.into());
         }
         let mut all = Vec::new();
         for piece in &self.0 {
             match piece {
-                Piece::Fixed(bytes) => all.extend(bytes),
-                Piece::Variable(key, default) => match &facts.values(key)[..] {
+                PatternPart::Fixed(bytes) => all.extend(bytes),
+                PatternPart::Variable(key, default) => match &facts.values(key)[..] {
                     [value] => all.extend(value.bytes()),
                     [] => all.extend(default.as_ref()?.bytes()),
                     _ => return None,

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::document::Policy;
-use crate::need::Depth;
+use crate::required_permission::ContextDepth;
 
 /// The IAM principal that an access key belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,11 +18,11 @@ pub enum Principal {
 }
 
 /// A policy, with the name by which denial messages refer to it.
-pub type Named = (String, Arc<Policy>);
+pub type NamedPolicy = (String, Arc<Policy>);
 
 /// Everything about a caller that decides what it may do.
 #[derive(Debug, Clone)]
-pub struct Permissions {
+pub struct CallerPermissions {
     /// The kind of caller: the account's root, a user or a role session.
     pub principal: Principal,
     /// The caller's 12-digit account id.
@@ -32,20 +32,20 @@ pub struct Permissions {
     /// `aws:userid`.
     pub id: String,
     /// The caller's identity policies, including those of its groups.
-    pub policies: Vec<Named>,
+    pub policies: Vec<NamedPolicy>,
     /// The caller's permissions boundary.
-    pub boundary: Option<Named>,
+    pub boundary: Option<NamedPolicy>,
     /// The session policies that were passed to `AssumeRole`.
-    pub session: Vec<Named>,
+    pub session: Vec<NamedPolicy>,
     /// Further condition keys that describe the caller, such as its tags.
     pub keys: Vec<(String, String)>,
 }
 
-impl Permissions {
+impl CallerPermissions {
     /// All permissions in an account.
     #[must_use]
-    pub fn root(account: &str) -> Permissions {
-        Permissions {
+    pub fn root(account: &str) -> CallerPermissions {
+        CallerPermissions {
             principal: Principal::Root,
             account: account.to_owned(),
             arn: format!("arn:aws:iam::{account}:root"),
@@ -65,7 +65,7 @@ impl Permissions {
 
     /// How much request context, such as condition keys, the caller's policies need.
     #[must_use]
-    pub fn depth(&self) -> Depth {
+    pub fn depth(&self) -> ContextDepth {
         let all = self
             .policies
             .iter()
@@ -79,7 +79,7 @@ impl Permissions {
 
 /// The request context of an API call, which supplies IAM's global condition keys such as the time and source IP.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Circumstances<'a> {
+pub struct GlobalConditionContext<'a> {
     /// Seconds since the Unix epoch.
     pub now_s: u64,
     /// The value of the IAM condition key `aws:RequestedRegion`.

@@ -4,16 +4,19 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use crate::keys;
+use crate::condition_keys;
 use crate::pattern::{glob, wildcards};
-use crate::{Circumstances, Demand, Kind, Named, Need, Permissions, Policy, Principal};
+use crate::{
+    AllowRequirement, CallerPermissions, GlobalConditionContext, NamedPolicy, Policy,
+    PolicyDocumentKind, Principal, RequiredPermission,
+};
 
 const ROLE: &str = "arn:aws:iam::123456789012:role/app";
 const SESSION: &str = "arn:aws:sts::123456789012:assumed-role/app/one";
 
 /// Builds an IAM policy of one statement. It allows every action on every resource, except that the fields in `changes` replace
 /// those defaults.
-fn policy(kind: Kind, changes: &Value) -> Named {
+fn policy(kind: PolicyDocumentKind, changes: &Value) -> NamedPolicy {
     let mut statement = changes.as_object().unwrap().clone();
     for (name, usual) in [("Effect", "Allow"), ("Action", "*"), ("Resource", "*")] {
         if !statement.contains_key(&format!("Not{name}")) {
@@ -24,22 +27,22 @@ fn policy(kind: Kind, changes: &Value) -> Named {
     ("p".into(), Arc::new(Policy::parse(&text, kind).unwrap()))
 }
 
-fn session(statements: &[Value]) -> Permissions {
-    Permissions {
+fn session(statements: &[Value]) -> CallerPermissions {
+    CallerPermissions {
         principal: Principal::Role(ROLE.into()),
         arn: SESSION.into(),
         policies: statements
             .iter()
-            .map(|it| policy(Kind::Identity, it))
+            .map(|it| policy(PolicyDocumentKind::Identity, it))
             .collect(),
         keys: vec![("aws:PrincipalTag/star".into(), "*".into())],
-        ..Permissions::root("123456789012")
+        ..CallerPermissions::root("123456789012")
     }
 }
 
-fn allows(permissions: &Permissions, need: &Need) -> bool {
+fn allows(permissions: &CallerPermissions, need: &RequiredPermission) -> bool {
     permissions
-        .evaluate(need, &Circumstances::default())
+        .evaluate(need, &GlobalConditionContext::default())
         .is_ok()
 }
 
@@ -65,7 +68,8 @@ fn conditions_hold_as_the_guide_says() {
         let permissions = session(&[
             json!({ "Condition": { operator: { "AWS:tagkeys": Vec::from_iter(own.split(' ')) } } }),
         ]);
-        let need = Need::new("rds:Any", "*").key(keys::aws::TagKeys, given.split_whitespace());
+        let need = RequiredPermission::new("rds:Any", "*")
+            .key(condition_keys::aws::TagKeys, given.split_whitespace());
         assert_eq!(
             allows(&permissions, &need),
             holds,
@@ -79,28 +83,43 @@ fn a_resources_policy_counts_by_whom_it_names() {
     // Each case says whether the call is allowed: without an identity policy, with one, and with one under a boundary that allows
     // nothing.
     let cases = [
-        (Kind::Resource, SESSION, [true, true, true]),
-        (Kind::Resource, ROLE, [true, true, false]),
-        (Kind::Resource, "123456789012", [false, true, false]),
-        (Kind::Resource, "000000000000", [false, true, false]),
+        (PolicyDocumentKind::Resource, SESSION, [true, true, true]),
+        (PolicyDocumentKind::Resource, ROLE, [true, true, false]),
         (
-            Kind::Key,
+            PolicyDocumentKind::Resource,
+            "123456789012",
+            [false, true, false],
+        ),
+        (
+            PolicyDocumentKind::Resource,
+            "000000000000",
+            [false, true, false],
+        ),
+        (
+            PolicyDocumentKind::Key,
             "arn:aws:iam::123456789012:root",
             [false, true, false],
         ),
-        (Kind::Key, "000000000000", [false, false, false]),
+        (
+            PolicyDocumentKind::Key,
+            "000000000000",
+            [false, false, false],
+        ),
     ];
-    let boundary = Some(policy(Kind::Identity, &json!({ "NotAction": "*" })));
+    let boundary = Some(policy(
+        PolicyDocumentKind::Identity,
+        &json!({ "NotAction": "*" }),
+    ));
     let callers = [
         session(&[]),
         session(&[json!({})]),
-        Permissions {
+        CallerPermissions {
             boundary,
             ..session(&[json!({})])
         },
     ];
     for (kind, name, expected) in cases {
-        let need = Need::new("kms:Decrypt", "arn:key").under(Some(
+        let need = RequiredPermission::new("kms:Decrypt", "arn:key").under(Some(
             policy(kind, &json!({ "Principal": { "AWS": name } })).1,
         ));
         assert_eq!(
@@ -111,11 +130,12 @@ fn a_resources_policy_counts_by_whom_it_names() {
             "{name}"
         );
     }
-    let unreadable =
-        Need::new("dynamodb:Scan", "*").under(Some(Arc::new(Policy::stored("[]", Kind::Resource))));
+    let unreadable = RequiredPermission::new("dynamodb:Scan", "*").under(Some(Arc::new(
+        Policy::stored("[]", PolicyDocumentKind::Resource),
+    )));
     assert!(
         !allows(&callers[1], &unreadable)
-            && allows(&Permissions::root("123456789012"), &unreadable)
+            && allows(&CallerPermissions::root("123456789012"), &unreadable)
     );
 }
 
@@ -141,7 +161,7 @@ fn doubt_refuses() {
         ),
     ];
     for (mut statement, grants, refuses) in cases {
-        let need = Need::anywhere("s3:*");
+        let need = RequiredPermission::anywhere("s3:*");
         assert_eq!(
             allows(&session(std::slice::from_ref(&statement)), &need),
             grants,
@@ -190,9 +210,9 @@ fn all_short_patterns_match_as_their_definition_does() {
 
 #[test]
 fn a_scope_decides_each_object_below_a_prefix() {
-    let below = |prefix: &str| Need {
+    let below = |prefix: &str| RequiredPermission {
         is_prefix: true,
-        ..Need::new("s3:GetObject", format!("arn:aws:s3:::b/{prefix}*"))
+        ..RequiredPermission::new("s3:GetObject", format!("arn:aws:s3:::b/{prefix}*"))
     };
     for statements in [
         vec![
@@ -211,7 +231,7 @@ fn a_scope_decides_each_object_below_a_prefix() {
             allows(&permissions, &below("")) && !allows(&permissions, &below("closed/")),
             "{statements:?}"
         );
-        let scope = permissions.scope(&below(""), &Circumstances::default());
+        let scope = permissions.scope(&below(""), &GlobalConditionContext::default());
         assert!(
             scope.admits("arn:aws:s3:::b/open/a") && !scope.admits("arn:aws:s3:::b/closed/a"),
             "{statements:?}"
@@ -221,11 +241,12 @@ fn a_scope_decides_each_object_below_a_prefix() {
 
 #[test]
 fn a_step_without_an_allow_still_meets_denies_and_key_policies() {
-    let step = Need::new("kms:Decrypt", "*").demanding(Demand::AllowIfStrict);
+    let step =
+        RequiredPermission::new("kms:Decrypt", "*").demanding(AllowRequirement::AllowIfStrict);
     assert!(allows(&session(&[]), &step));
     assert!(!allows(&session(&[json!({"Effect": "Deny"})]), &step));
     let (_, of_another) = policy(
-        Kind::Key,
+        PolicyDocumentKind::Key,
         &json!({"Principal": {"AWS": "arn:aws:iam::123456789012:user/other"}}),
     );
     let sent = json!(step.under(Some(of_another)));
@@ -237,7 +258,7 @@ fn a_step_without_an_allow_still_meets_denies_and_key_policies() {
 
 #[test]
 fn a_step_has_its_service_and_its_region() {
-    let direct = Need::new("kms:Decrypt", "arn:aws:kms:eu-west-1:123456789012:key/a");
+    let direct = RequiredPermission::new("kms:Decrypt", "arn:aws:kms:eu-west-1:123456789012:key/a");
     let step = direct.clone().via("rds").in_resource_region();
     for (key, value) in [
         ("aws:CalledVia", "rds.amazonaws.com"),
@@ -254,7 +275,7 @@ fn a_step_has_its_service_and_its_region() {
 
 #[test]
 fn a_step_of_a_stacks_call_has_both_services_in_order() {
-    let step = Need::new("kms:Decrypt", "*").via("dynamodb");
+    let step = RequiredPermission::new("kms:Decrypt", "*").via("dynamodb");
     for (key, service, holds) in [
         ("aws:CalledVia", "cloudformation", true),
         ("aws:CalledVia", "dynamodb", true),
@@ -277,8 +298,8 @@ fn a_step_of_a_stacks_call_has_both_services_in_order() {
 fn a_sufficient_resource_spares_an_allow_of_its_action_but_no_deny() {
     let (usual, other) = ("arn:aws:rds:::usual", "arn:aws:rds:::other");
     let needs = [
-        Need::new("rds:Describe", usual),
-        Need::new("rds:Describe", other).demanding(Demand::Sufficient),
+        RequiredPermission::new("rds:Describe", usual),
+        RequiredPermission::new("rds:Describe", other).demanding(AllowRequirement::Sufficient),
     ];
     let deny = |resource| json!({"Effect": "Deny", "Resource": resource});
     for (statements, holds) in [
@@ -288,7 +309,7 @@ fn a_sufficient_resource_spares_an_allow_of_its_action_but_no_deny() {
         (vec![json!({}), deny(usual)], false),
         (vec![json!({}), deny(other)], false),
     ] {
-        let verdict = session(&statements).evaluate_all(&needs, &Circumstances::default());
+        let verdict = session(&statements).evaluate_all(&needs, &GlobalConditionContext::default());
         assert_eq!(verdict.is_ok(), holds, "{statements:?}");
     }
 }
@@ -297,24 +318,28 @@ fn a_sufficient_resource_spares_an_allow_of_its_action_but_no_deny() {
 fn a_missing_key_gets_a_warning_wherever_it_could_matter() {
     let on_vpc = json!({"Null": {"aws:SourceVpc": "false"}});
     for (kind, statement, warns) in [
-        (Kind::Identity, json!({ "Condition": on_vpc }), true),
         (
-            Kind::Identity,
+            PolicyDocumentKind::Identity,
+            json!({ "Condition": on_vpc }),
+            true,
+        ),
+        (
+            PolicyDocumentKind::Identity,
             json!({"Resource": "arn:${aws:SourceVpc}"}),
             true,
         ),
         (
-            Kind::Identity,
+            PolicyDocumentKind::Identity,
             json!({"Condition": {"Null": {"aws:SourceIp": "false"}}}),
             false,
         ),
         (
-            Kind::Key,
+            PolicyDocumentKind::Key,
             json!({"Principal": "*", "Condition": on_vpc}),
             true,
         ),
         (
-            Kind::Key,
+            PolicyDocumentKind::Key,
             json!({"Principal": {"Service": "logs.amazonaws.com"}, "Condition": on_vpc}),
             false,
         ),
@@ -329,28 +354,34 @@ fn a_missing_key_gets_a_warning_wherever_it_could_matter() {
 
 #[test]
 fn a_policy_asks_for_every_key_that_it_reads() {
-    use crate::Depth;
+    use crate::ContextDepth;
     for (key, value, depth) in [
-        ("aws:username", "a", Depth::Resources),
+        ("aws:username", "a", ContextDepth::Resources),
         (
             "DynamoDB:leadingkeys",
             "${aws:username}",
-            Depth::LeadingKeys,
+            ContextDepth::LeadingKeys,
         ),
         (
             "aws:username",
             "${dynamodb:LeadingKeys}",
-            Depth::LeadingKeys,
+            ContextDepth::LeadingKeys,
         ),
-        ("dynamodb:LeadingKeys", "${aws:ResourceTag/a}", Depth::Keys),
-        ("dynamodb:FirstPartitionKeyValues", "a", Depth::Keys),
+        (
+            "dynamodb:LeadingKeys",
+            "${aws:ResourceTag/a}",
+            ContextDepth::Keys,
+        ),
+        ("dynamodb:FirstPartitionKeyValues", "a", ContextDepth::Keys),
     ] {
         let condition = json!({ "StringEquals": { key: value } });
         let statement =
             json!({ "Effect": "Deny", "Action": "*", "Resource": "*", "Condition": condition });
         let text = json!({ "Version": "2012-10-17", "Statement": statement }).to_string();
         assert_eq!(
-            Policy::parse(&text, Kind::Identity).unwrap().depth(),
+            Policy::parse(&text, PolicyDocumentKind::Identity)
+                .unwrap()
+                .depth(),
             depth,
             "{key}"
         );
@@ -360,7 +391,7 @@ fn a_policy_asks_for_every_key_that_it_reads() {
 #[test]
 fn the_scope_in_a_stored_import_is_read() {
     let stored = r#"{"allowed":[[{"items":[[97,255]],"is_negated":false}]],"denied":[{"items":[[97,98]],"is_negated":false}]}"#;
-    let scope: crate::Scope = serde_json::from_str(stored).unwrap();
+    let scope: crate::AllowedResources = serde_json::from_str(stored).unwrap();
     assert_eq!(
         ["aa", "ab", "b"].map(|name| scope.admits(name)),
         [true, false, false]

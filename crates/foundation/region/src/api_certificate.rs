@@ -10,8 +10,8 @@ use time::OffsetDateTime;
 
 use quorate_base::UnixMillis;
 
-use crate::transport::{CallError, Caller, Router};
-use crate::{Identity, NodeInfo};
+use crate::transport::{RpcClient, RpcError, RpcRouter};
+use crate::{NodeInfo, ProcessIdentity};
 
 const METHOD: &str = "region.api_certificate";
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -39,7 +39,7 @@ pub fn is_signable(name: &str) -> bool {
         || (is_host && !name.ends_with('.') && !name.to_ascii_lowercase().ends_with(RESERVED))
 }
 
-fn issue(identity: &Identity, names: Vec<String>) -> Result<ApiCertificate, String> {
+fn issue(identity: &ProcessIdentity, names: Vec<String>) -> Result<ApiCertificate, String> {
     if names.len() > NAMES_MAX || !names.iter().all(|name| is_signable(name)) {
         return Err(format!(
             "a certificate takes at most {NAMES_MAX} host names or addresses, and none below {RESERVED}"
@@ -64,7 +64,7 @@ fn issue(identity: &Identity, names: Vec<String>) -> Result<ApiCertificate, Stri
 }
 
 /// Registers the RPC handler by which a node issues API certificates to its region's processes.
-pub fn route(identity: Identity, router: &mut Router) {
+pub fn route(identity: ProcessIdentity, router: &mut RpcRouter) {
     router.on(METHOD, move |_, names| {
         std::future::ready(issue(&identity, names))
     });
@@ -75,10 +75,10 @@ pub fn route(identity: Identity, router: &mut Router) {
 /// # Errors
 /// When the node does not answer, refuses a name, or is of a release without this method.
 pub async fn ask(
-    caller: &Caller,
+    caller: &RpcClient,
     node: &NodeInfo,
     names: &[String],
-) -> Result<ApiCertificate, CallError> {
+) -> Result<ApiCertificate, RpcError> {
     caller
         .call(&node.id, node.address, METHOD, &names, TIMEOUT)
         .await

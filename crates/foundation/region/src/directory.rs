@@ -25,7 +25,7 @@ const GENERATION: &str = "generation-";
 
 /// The range of valid generations of one process's join token. Each reissue starts a new generation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Generations {
+pub struct TokenGenerations {
     /// The generation of the newest join token issued.
     pub issued: u32,
     /// The oldest generation of the process's join token that is still accepted.
@@ -34,20 +34,20 @@ pub struct Generations {
 
 /// A region's record of the node address changes and certificate revocations since its join tokens were issued.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Directory {
+pub struct NodeDirectory {
     /// Incremented by each change of the node addresses or certificate revocations.
     pub version: u64,
     /// The nodes' RPC addresses. An unlisted node is at the address that it had when the join token was issued.
     pub nodes: BTreeMap<NodeId, SocketAddr>,
     /// The valid generations of each process's join token, by the process name in its certificate. All certificates of an unlisted
     /// process are accepted.
-    pub processes: BTreeMap<String, Generations>,
+    pub processes: BTreeMap<String, TokenGenerations>,
 }
 
-impl Directory {
+impl NodeDirectory {
     /// The newest issued and the oldest accepted generation of a process's join token.
     #[must_use]
-    pub fn generations(&self, process: &str) -> Generations {
+    pub fn generations(&self, process: &str) -> TokenGenerations {
         self.processes.get(process).copied().unwrap_or_default()
     }
 
@@ -88,21 +88,21 @@ fn holder(certificate: &CertificateDer<'_>) -> Option<(String, u32)> {
 
 /// One process's cached copy of the directory of node addresses and revocations. Cheap to clone.
 #[derive(Clone)]
-pub struct KnownDirectory {
-    known: Arc<watch::Sender<Directory>>,
+pub struct CachedNodeDirectory {
+    known: Arc<watch::Sender<NodeDirectory>>,
     file: Arc<Mutex<Option<PathBuf>>>,
 }
 
-impl Default for KnownDirectory {
-    fn default() -> KnownDirectory {
-        KnownDirectory {
+impl Default for CachedNodeDirectory {
+    fn default() -> CachedNodeDirectory {
+        CachedNodeDirectory {
             known: Arc::new(watch::Sender::default()),
             file: Arc::default(),
         }
     }
 }
 
-impl KnownDirectory {
+impl CachedNodeDirectory {
     /// Loads the directory from `file`, if it exists, and persists later updates there.
     ///
     /// # Errors
@@ -124,7 +124,7 @@ impl KnownDirectory {
     ///
     /// # Errors
     /// When it cannot be written to its file.
-    pub fn learn(&self, directory: &Directory) -> std::io::Result<()> {
+    pub fn learn(&self, directory: &NodeDirectory) -> std::io::Result<()> {
         let file = self.file.lock().expect("no holder panics");
         if !self.take_over(directory.clone()) {
             return Ok(());
@@ -136,11 +136,11 @@ impl KnownDirectory {
         // meanwhile.
         replace_secret(file, &serde_json::to_vec(directory)?, |present| {
             serde_json::from_slice(present)
-                .map_or(true, |kept: Directory| directory.version > kept.version)
+                .map_or(true, |kept: NodeDirectory| directory.version > kept.version)
         })
     }
 
-    fn take_over(&self, directory: Directory) -> bool {
+    fn take_over(&self, directory: NodeDirectory) -> bool {
         self.known.send_if_modified(|known| {
             let newer = directory.version > known.version;
             if newer {
@@ -152,7 +152,7 @@ impl KnownDirectory {
 
     /// The currently known node addresses and certificate revocations.
     #[must_use]
-    pub fn current(&self) -> Directory {
+    pub fn current(&self) -> NodeDirectory {
         self.known.borrow().clone()
     }
 
@@ -182,9 +182,9 @@ mod tests {
     use rustls::pki_types::pem::PemObject;
 
     use super::*;
-    use crate::{CertificateAuthority, Identity, NodeInfo, PeerRole, RegionMap};
+    use crate::{CertificateAuthority, NodeInfo, PeerRole, ProcessIdentity, RegionMap};
 
-    fn certificate(identity: &Identity) -> CertificateDer<'static> {
+    fn certificate(identity: &ProcessIdentity) -> CertificateDer<'static> {
         CertificateDer::from_pem_slice(identity.certificate_pem.as_bytes()).unwrap()
     }
 
@@ -207,11 +207,12 @@ mod tests {
         ];
         for role in roles {
             let name = role.certificate_name();
-            let issue = |generation| Identity::issue(&ca, &map, role.clone(), generation).unwrap();
+            let issue =
+                |generation| ProcessIdentity::issue(&ca, &map, role.clone(), generation).unwrap();
             let [first, second] = [0, 1].map(|generation| certificate(&issue(generation)));
-            let mut directory = Directory::default();
+            let mut directory = NodeDirectory::default();
             assert!(directory.accepts(&first) && directory.accepts(&second));
-            let generations = Generations {
+            let generations = TokenGenerations {
                 issued: 1,
                 accepted: 1,
             };
@@ -225,16 +226,16 @@ mod tests {
     fn what_is_learned_is_kept_and_never_goes_back() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("directory");
-        let of_version = |version| Directory {
+        let of_version = |version| NodeDirectory {
             version,
-            ..Directory::default()
+            ..NodeDirectory::default()
         };
-        let known = KnownDirectory::default();
+        let known = CachedNodeDirectory::default();
         known.keep_in(file.clone()).unwrap();
         known.learn(&of_version(3)).unwrap();
         known.learn(&of_version(2)).unwrap();
         assert_eq!(known.version(), 3);
-        let again = KnownDirectory::default();
+        let again = CachedNodeDirectory::default();
         again.keep_in(file).unwrap();
         assert_eq!(again.version(), 3);
     }
@@ -248,19 +249,19 @@ mod tests {
             for first in 0..4 {
                 let file = file.clone();
                 scope.spawn(move || {
-                    let known = KnownDirectory::default();
+                    let known = CachedNodeDirectory::default();
                     known.keep_in(file).unwrap();
                     for version in (first..200).step_by(4) {
-                        let directory = Directory {
+                        let directory = NodeDirectory {
                             version,
-                            ..Directory::default()
+                            ..NodeDirectory::default()
                         };
                         known.learn(&directory).unwrap();
                     }
                 });
             }
         });
-        let known = KnownDirectory::default();
+        let known = CachedNodeDirectory::default();
         known.keep_in(file).unwrap();
         assert_eq!(known.version(), 199);
     }

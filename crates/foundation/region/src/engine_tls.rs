@@ -7,7 +7,7 @@ use crate::ca::{CaError, CertificateAuthority, ORGANIZATION};
 
 /// Signs the certificates of one node's engines.
 #[derive(Debug, Clone)]
-pub struct EngineIssuer {
+pub struct EngineCertificateIssuer {
     pub(crate) root_pem: String,
     intermediate: CertificateAuthority,
 }
@@ -23,9 +23,12 @@ pub struct IssuedCertificate {
     pub root_pem: String,
 }
 
-impl EngineIssuer {
-    pub(crate) fn new(root_pem: String, intermediate: CertificateAuthority) -> EngineIssuer {
-        EngineIssuer {
+impl EngineCertificateIssuer {
+    pub(crate) fn new(
+        root_pem: String,
+        intermediate: CertificateAuthority,
+    ) -> EngineCertificateIssuer {
+        EngineCertificateIssuer {
             root_pem,
             intermediate,
         }
@@ -35,10 +38,10 @@ impl EngineIssuer {
     ///
     /// # Errors
     /// When no key can be made.
-    pub fn temporary(region: &RegionName) -> Result<EngineIssuer, CaError> {
+    pub fn temporary(region: &RegionName) -> Result<EngineCertificateIssuer, CaError> {
         let root = CertificateAuthority::create(region)?;
         let intermediate = root.intermediate("Quorate temporary engines")?;
-        Ok(EngineIssuer::new(
+        Ok(EngineCertificateIssuer::new(
             root.certificate_pem().to_owned(),
             intermediate,
         ))

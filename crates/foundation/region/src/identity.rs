@@ -16,7 +16,7 @@ use quorate_base::{NodeId, RegionName};
 
 use crate::ca::{CaError, CertificateAuthority};
 use crate::directory::generation_name;
-use crate::engine_tls::EngineIssuer;
+use crate::engine_tls::EngineCertificateIssuer;
 use crate::map::RegionMap;
 use crate::secret_file::write_secret;
 
@@ -59,7 +59,7 @@ impl PeerRole {
 
 /// A process's identity in a region: its role, certificate and private key.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Identity {
+pub struct ProcessIdentity {
     /// The process's role.
     pub role: PeerRole,
     /// The region's name and its initial nodes.
@@ -73,14 +73,14 @@ pub struct Identity {
     pub generation: u32,
     /// The identity of the host's gateway and the host's configuration, if this comes from a join token that sets up a whole host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub host: Option<Box<HostSetup>>,
+    pub host: Option<Box<HostJoinSettings>>,
 }
 
 /// The parts that a host needs beside its node's identity.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct HostSetup {
+pub struct HostJoinSettings {
     /// The identity of the host's gateway.
-    pub gateway: Identity,
+    pub gateway: ProcessIdentity,
     /// The text of the host's configuration file.
     pub config: String,
 }
@@ -108,7 +108,7 @@ pub enum IdentityError {
 #[derive(Clone)]
 pub struct JoinToken(pub String);
 
-impl Identity {
+impl ProcessIdentity {
     /// Makes the first identity of a node.
     ///
     /// # Errors
@@ -117,8 +117,8 @@ impl Identity {
         ca: &CertificateAuthority,
         map: &RegionMap,
         node: &NodeId,
-    ) -> Result<Identity, CaError> {
-        Identity::issue(ca, map, PeerRole::Node(node.clone()), 0)
+    ) -> Result<ProcessIdentity, CaError> {
+        ProcessIdentity::issue(ca, map, PeerRole::Node(node.clone()), 0)
     }
 
     /// Makes the first identity of a gateway.
@@ -129,8 +129,8 @@ impl Identity {
         ca: &CertificateAuthority,
         map: &RegionMap,
         name: &str,
-    ) -> Result<Identity, CaError> {
-        Identity::issue(ca, map, PeerRole::Gateway(name.to_owned()), 0)
+    ) -> Result<ProcessIdentity, CaError> {
+        ProcessIdentity::issue(ca, map, PeerRole::Gateway(name.to_owned()), 0)
     }
 
     /// Issues an identity for a process, with this generation of its join token.
@@ -142,7 +142,7 @@ impl Identity {
         map: &RegionMap,
         role: PeerRole,
         generation: u32,
-    ) -> Result<Identity, CaError> {
+    ) -> Result<ProcessIdentity, CaError> {
         let engine_authority = match &role {
             PeerRole::Node(node) => Some(ca.intermediate(&format!("Quorate {node} engines"))?),
             PeerRole::Gateway(_) | PeerRole::Neighbour(_) => None,
@@ -158,7 +158,7 @@ impl Identity {
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
         let (certificate_pem, key_pem) = ca.issue(&own, names, usages)?;
-        Ok(Identity {
+        Ok(ProcessIdentity {
             role,
             map: map.clone(),
             root_pem: ca.certificate_pem.clone(),
@@ -178,9 +178,12 @@ impl Identity {
 
     /// The issuer of this node's engine certificates; none for a gateway.
     #[must_use]
-    pub fn engine_issuer(&self) -> Option<EngineIssuer> {
+    pub fn engine_issuer(&self) -> Option<EngineCertificateIssuer> {
         let authority = self.engine_authority.clone()?;
-        Some(EngineIssuer::new(self.root_pem.clone(), authority))
+        Some(EngineCertificateIssuer::new(
+            self.root_pem.clone(),
+            authority,
+        ))
     }
 
     /// Encodes this identity as a join token. Any process that holds the token can act as this one.
@@ -194,7 +197,7 @@ impl Identity {
     ///
     /// # Errors
     /// `Malformed` when the text is not a valid token.
-    pub fn from_token(token: &str) -> Result<Identity, IdentityError> {
+    pub fn from_token(token: &str) -> Result<ProcessIdentity, IdentityError> {
         let malformed = |why: &str| IdentityError::Malformed(why.to_owned());
         let text = token.trim().strip_prefix(TOKEN_PREFIX).ok_or_else(|| {
             malformed(
@@ -219,13 +222,13 @@ impl Identity {
     ///
     /// # Errors
     /// `File` when it cannot be read, `Malformed` when it is no identity.
-    pub fn load(path: &Path) -> Result<Identity, IdentityError> {
+    pub fn load(path: &Path) -> Result<ProcessIdentity, IdentityError> {
         let text = std::fs::read_to_string(path).map_err(|source| file_error(path, source))?;
-        Identity::from_token(&text)
+        ProcessIdentity::from_token(&text)
     }
 }
 
-impl std::fmt::Debug for Identity {
+impl std::fmt::Debug for ProcessIdentity {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Identity")
             .field("role", &self.role)

@@ -13,9 +13,9 @@ mod secret_file;
 pub mod transport;
 
 pub use ca::{CaError, CertificateAuthority};
-pub use directory::{Directory, Generations, KnownDirectory};
-pub use engine_tls::{EngineIssuer, IssuedCertificate};
-pub use identity::{HostSetup, Identity, IdentityError, JoinToken, PeerRole};
+pub use directory::{CachedNodeDirectory, NodeDirectory, TokenGenerations};
+pub use engine_tls::{EngineCertificateIssuer, IssuedCertificate};
+pub use identity::{HostJoinSettings, IdentityError, JoinToken, PeerRole, ProcessIdentity};
 pub use map::{NodeInfo, RegionMap};
 pub use replication_tls::ReplicationAuthority;
 pub use secret_file::write_secret;

@@ -8,7 +8,7 @@ use rcgen::{ExtendedKeyUsagePurpose, KeyIdMethod, KeyPair};
 use sha2::{Digest, Sha256};
 
 use crate::ca::{CaError, CertificateAuthority, authority_params};
-use crate::engine_tls::{EngineIssuer, IssuedCertificate};
+use crate::engine_tls::{EngineCertificateIssuer, IssuedCertificate};
 
 /// The CA that signs one resource's replication client certificates.
 #[derive(Debug, Clone)]
@@ -46,11 +46,15 @@ impl ReplicationAuthority {
         self.0.certificate_pem()
     }
 
-    /// As [`EngineIssuer::client`], with the same subject. Servers are still verified against the region's root.
+    /// As [`EngineCertificateIssuer::client`], with the same subject. Servers are still verified against the region's root.
     ///
     /// # Errors
     /// When the name cannot stand in a certificate.
-    pub fn client(&self, user: &str, region: &EngineIssuer) -> Result<IssuedCertificate, CaError> {
+    pub fn client(
+        &self,
+        user: &str,
+        region: &EngineCertificateIssuer,
+    ) -> Result<IssuedCertificate, CaError> {
         let (chain_pem, key_pem) =
             self.0
                 .issue(user, Vec::new(), vec![ExtendedKeyUsagePurpose::ClientAuth])?;

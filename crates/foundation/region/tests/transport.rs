@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use quorate_base::{NodeId, RegionName};
-use quorate_region::transport::{CallError, Caller, Requester, Router, RpcServer};
-use quorate_region::{CertificateAuthority, Identity, NodeInfo, PeerRole, RegionMap};
+use quorate_region::transport::{RpcClient, RpcError, RpcPeer, RpcRouter, RpcServer};
+use quorate_region::{CertificateAuthority, NodeInfo, PeerRole, ProcessIdentity, RegionMap};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -31,24 +31,24 @@ fn region() -> (RegionMap, NodeId) {
     )
 }
 
-async fn start(identity: &Identity) -> SocketAddr {
-    start_with(identity, Router::default()).await
+async fn start(identity: &ProcessIdentity) -> SocketAddr {
+    start_with(identity, RpcRouter::default()).await
 }
 
-async fn start_with(identity: &Identity, router: Router) -> SocketAddr {
+async fn start_with(identity: &ProcessIdentity, router: RpcRouter) -> SocketAddr {
     start_at("127.0.0.1:0".parse().unwrap(), identity, router).await
 }
 
-async fn start_at(at: SocketAddr, identity: &Identity, mut router: Router) -> SocketAddr {
+async fn start_at(at: SocketAddr, identity: &ProcessIdentity, mut router: RpcRouter) -> SocketAddr {
     let listener = std::net::TcpListener::bind(at).unwrap();
     let address = listener.local_addr().unwrap();
     drop(listener);
     let server = RpcServer::bind(address, identity).await.unwrap();
-    router.on("double", |_: Requester, n: u64| async move { Ok(n * 2) });
-    router.on("fail", |_: Requester, (): ()| async move {
+    router.on("double", |_: RpcPeer, n: u64| async move { Ok(n * 2) });
+    router.on("fail", |_: RpcPeer, (): ()| async move {
         Err::<(), _>(String::from("no"))
     });
-    router.on("whoami", |who: Requester, node: NodeId| async move {
+    router.on("whoami", |who: RpcPeer, node: NodeId| async move {
         Ok(who.is_node(&node))
     });
     tokio::spawn(server.serve(router));
@@ -59,11 +59,11 @@ async fn start_at(at: SocketAddr, identity: &Identity, mut router: Router) -> So
 async fn processes_of_a_region_call_each_other() {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
-    let identity = Identity::for_node(&ca, &map, &node).unwrap();
+    let identity = ProcessIdentity::for_node(&ca, &map, &node).unwrap();
     let address = start(&identity).await;
 
-    let gateway = Identity::for_gateway(&ca, &map, "gateway-1").unwrap();
-    let caller = Caller::new(&Identity::from_token(&gateway.token().0).unwrap()).unwrap();
+    let gateway = ProcessIdentity::for_gateway(&ca, &map, "gateway-1").unwrap();
+    let caller = RpcClient::new(&ProcessIdentity::from_token(&gateway.token().0).unwrap()).unwrap();
     let answer: u64 = caller
         .call(&node, address, "double", &21_u64, TIMEOUT)
         .await
@@ -74,7 +74,7 @@ async fn processes_of_a_region_call_each_other() {
         .await;
     assert_eq!(
         refused,
-        Err(CallError::Refused {
+        Err(RpcError::Refused {
             node: node.clone(),
             why: String::from("no")
         })
@@ -84,7 +84,7 @@ async fn processes_of_a_region_call_each_other() {
         .await
         .unwrap();
     assert!(!is_node, "a gateway is not the node");
-    let own = Caller::new(&identity).unwrap();
+    let own = RpcClient::new(&identity).unwrap();
     assert!(
         own.call::<_, bool>(&node, address, "whoami", &node, TIMEOUT)
             .await
@@ -96,12 +96,12 @@ async fn processes_of_a_region_call_each_other() {
 async fn a_process_without_the_regions_certificate_gets_nothing() {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
-    let identity = Identity::for_node(&ca, &map, &node).unwrap();
+    let identity = ProcessIdentity::for_node(&ca, &map, &node).unwrap();
     let address = start(&identity).await;
 
     let other_ca = CertificateAuthority::create(&map.region).unwrap();
-    let stranger = Identity::for_node(&other_ca, &map, &node).unwrap();
-    let caller = Caller::new(&stranger).unwrap();
+    let stranger = ProcessIdentity::for_node(&other_ca, &map, &node).unwrap();
+    let caller = RpcClient::new(&stranger).unwrap();
     assert!(
         caller
             .call::<_, u64>(&node, address, "double", &21_u64, TIMEOUT)
@@ -114,8 +114,8 @@ async fn a_process_without_the_regions_certificate_gets_nothing() {
         region: "eu-west-1".parse().unwrap(),
         ..map.clone()
     };
-    let foreign = Identity::for_gateway(&ca, &elsewhere, "gateway-1").unwrap();
-    let caller = Caller::new(&foreign).unwrap();
+    let foreign = ProcessIdentity::for_gateway(&ca, &elsewhere, "gateway-1").unwrap();
+    let caller = RpcClient::new(&foreign).unwrap();
     assert!(
         caller
             .call::<_, u64>(&node, address, "double", &21_u64, TIMEOUT)
@@ -128,16 +128,21 @@ async fn a_process_without_the_regions_certificate_gets_nothing() {
 async fn a_neighbour_gets_only_what_is_offered_to_neighbours() {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
-    let mut router = Router::default();
-    router.on("whence", |who: Requester, (): ()| async move {
+    let mut router = RpcRouter::default();
+    router.on("whence", |who: RpcPeer, (): ()| async move {
         Ok(who.neighbour().cloned())
     });
     router.offer_to_neighbours("whence");
-    let address = start_with(&Identity::for_node(&ca, &map, &node).unwrap(), router).await;
+    let address = start_with(
+        &ProcessIdentity::for_node(&ca, &map, &node).unwrap(),
+        router,
+    )
+    .await;
     let other: RegionName = "eu-west-1".parse().unwrap();
-    let caller =
-        Caller::new(&Identity::issue(&ca, &map, PeerRole::Neighbour(other.clone()), 1).unwrap())
-            .unwrap();
+    let caller = RpcClient::new(
+        &ProcessIdentity::issue(&ca, &map, PeerRole::Neighbour(other.clone()), 1).unwrap(),
+    )
+    .unwrap();
     assert_eq!(
         caller.call(&node, address, "whence", &(), TIMEOUT).await,
         Ok(Some(other))
@@ -146,7 +151,7 @@ async fn a_neighbour_gets_only_what_is_offered_to_neighbours() {
         .call::<_, u64>(&node, address, "double", &21_u64, TIMEOUT)
         .await;
     assert!(
-        matches!(refused, Err(CallError::Refused { .. })),
+        matches!(refused, Err(RpcError::Refused { .. })),
         "{refused:?}"
     );
 }
@@ -155,10 +160,10 @@ async fn a_neighbour_gets_only_what_is_offered_to_neighbours() {
 fn a_damaged_token_is_refused_and_shows_nothing() {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
-    let identity = Identity::for_node(&ca, &map, &node).unwrap();
+    let identity = ProcessIdentity::for_node(&ca, &map, &node).unwrap();
     let token = identity.token().0;
-    assert!(Identity::from_token(&token[..token.len() / 2]).is_err());
-    assert!(Identity::from_token("hello").is_err());
+    assert!(ProcessIdentity::from_token(&token[..token.len() / 2]).is_err());
+    assert!(ProcessIdentity::from_token("hello").is_err());
     assert!(!format!("{identity:?}").contains("PRIVATE"));
 }
 
@@ -169,7 +174,7 @@ fn an_identity_file_is_for_its_owner_alone() {
     let ca = CertificateAuthority::create(&map.region).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("identity");
-    Identity::for_node(&ca, &map, &node)
+    ProcessIdentity::for_node(&ca, &map, &node)
         .unwrap()
         .save(&path)
         .unwrap();
@@ -177,28 +182,28 @@ fn an_identity_file_is_for_its_owner_alone() {
         std::fs::metadata(&path).unwrap().permissions().mode() & 0o777,
         0o600
     );
-    assert_eq!(Identity::load(&path).unwrap().map, map);
+    assert_eq!(ProcessIdentity::load(&path).unwrap().map, map);
 }
 
 /// Starts a node with `router`'s methods besides the usual test methods. Returns its id, an RPC client of its region, and its
 /// address.
-async fn pair(router: Router) -> (NodeId, Caller, SocketAddr) {
+async fn pair(router: RpcRouter) -> (NodeId, RpcClient, SocketAddr) {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
-    let identity = Identity::for_node(&ca, &map, &node).unwrap();
+    let identity = ProcessIdentity::for_node(&ca, &map, &node).unwrap();
     let address = start_with(&identity, router).await;
-    (node, Caller::new(&identity).unwrap(), address)
+    (node, RpcClient::new(&identity).unwrap(), address)
 }
 
 #[tokio::test]
 async fn calls_on_one_connection_do_not_wait_for_each_other() {
-    let mut router = Router::default();
-    router.on("never", |_: Requester, (): ()| {
+    let mut router = RpcRouter::default();
+    router.on("never", |_: RpcPeer, (): ()| {
         std::future::pending::<Result<(), String>>()
     });
     router.on(
         "echo",
-        |_: Requester, bytes: Vec<u8>| async move { Ok(bytes) },
+        |_: RpcPeer, bytes: Vec<u8>| async move { Ok(bytes) },
     );
     let (node, caller, address) = pair(router).await;
     let mut never = std::pin::pin!(caller.call::<_, ()>(&node, address, "never", &(), TIMEOUT));
@@ -228,18 +233,18 @@ async fn calls_on_one_connection_do_not_wait_for_each_other() {
 
 #[tokio::test]
 async fn a_call_that_nobody_waits_for_is_ended_there() {
-    struct Counted(Arc<AtomicUsize>);
-    impl Drop for Counted {
+    struct LiveCallCounter(Arc<AtomicUsize>);
+    impl Drop for LiveCallCounter {
         fn drop(&mut self) {
             self.0.fetch_sub(1, Ordering::SeqCst);
         }
     }
     let running = Arc::new(AtomicUsize::new(0));
-    let mut router = Router::default();
+    let mut router = RpcRouter::default();
     let counted = running.clone();
-    router.on("never", move |_: Requester, (): ()| {
+    router.on("never", move |_: RpcPeer, (): ()| {
         counted.fetch_add(1, Ordering::SeqCst);
-        let held = Counted(counted.clone());
+        let held = LiveCallCounter(counted.clone());
         async move {
             let _held = held;
             std::future::pending::<Result<(), String>>().await
@@ -251,7 +256,7 @@ async fn a_call_that_nobody_waits_for_is_ended_there() {
         .call::<_, ()>(&node, address, "never", &(), timeout)
         .await;
     assert!(
-        matches!(answer, Err(CallError::NoAnswer { .. })),
+        matches!(answer, Err(RpcError::NoAnswer { .. })),
         "{answer:?}"
     );
     until(|| running.load(Ordering::SeqCst) == 0).await;
@@ -259,8 +264,8 @@ async fn a_call_that_nobody_waits_for_is_ended_there() {
 
 #[tokio::test]
 async fn an_answer_that_will_not_come_is_not_waited_for() {
-    let mut router = Router::default();
-    router.on("panic", |_: Requester, (): ()| async move {
+    let mut router = RpcRouter::default();
+    router.on("panic", |_: RpcPeer, (): ()| async move {
         if true {
             panic!("as a broken handler does");
         }
@@ -271,7 +276,7 @@ async fn an_answer_that_will_not_come_is_not_waited_for() {
         .call::<_, ()>(&node, address, "panic", &(), TIMEOUT)
         .await;
     assert!(
-        matches!(answer, Err(CallError::NoAnswer { .. })),
+        matches!(answer, Err(RpcError::NoAnswer { .. })),
         "{answer:?}"
     );
     let answer: u64 = caller
@@ -283,7 +288,7 @@ async fn an_answer_that_will_not_come_is_not_waited_for() {
         .call::<_, ()>(&node, address, "unknown", &(), TIMEOUT)
         .await;
     assert!(
-        matches!(unknown, Err(CallError::Refused { .. })),
+        matches!(unknown, Err(RpcError::Refused { .. })),
         "{unknown:?}"
     );
 }
@@ -292,9 +297,9 @@ async fn an_answer_that_will_not_come_is_not_waited_for() {
 async fn a_connection_that_broke_is_made_again() {
     let (map, node) = region();
     let ca = CertificateAuthority::create(&map.region).unwrap();
-    let identity = Identity::for_node(&ca, &map, &node).unwrap();
+    let identity = ProcessIdentity::for_node(&ca, &map, &node).unwrap();
     let (process, address) = process(&identity, "127.0.0.1:0".parse().unwrap()).await;
-    let caller = Caller::new(&identity).unwrap();
+    let caller = RpcClient::new(&identity).unwrap();
     let double = async || {
         caller
             .call::<_, u64>(&node, address, "double", &4_u64, TIMEOUT)
@@ -302,21 +307,24 @@ async fn a_connection_that_broke_is_made_again() {
     };
     assert_eq!(double().await, Ok(8));
     process.shutdown_background();
-    until_async(async || matches!(double().await, Err(CallError::Unreachable { .. }))).await;
+    until_async(async || matches!(double().await, Err(RpcError::Unreachable { .. }))).await;
     let (again, _) = self::process(&identity, address).await;
     until_async(async || double().await == Ok(8)).await;
     again.shutdown_background();
 }
 
 /// Starts a test node on its own tokio runtime. Dropping the runtime closes all of the node's connections, as a process exit does.
-async fn process(identity: &Identity, at: SocketAddr) -> (tokio::runtime::Runtime, SocketAddr) {
+async fn process(
+    identity: &ProcessIdentity,
+    at: SocketAddr,
+) -> (tokio::runtime::Runtime, SocketAddr) {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()
         .build()
         .unwrap();
     let identity = identity.clone();
-    let started = runtime.spawn(async move { start_at(at, &identity, Router::default()).await });
+    let started = runtime.spawn(async move { start_at(at, &identity, RpcRouter::default()).await });
     (runtime, started.await.unwrap())
 }
 
@@ -337,8 +345,8 @@ async fn until_async(done: impl AsyncFn() -> bool) {
 
 #[tokio::test]
 async fn on_one_host_calls_leave_tls_once_both_sides_have_proven_themselves() {
-    let mut router = Router::default();
-    router.on("echo", |_: Requester, text: String| async move { Ok(text) });
+    let mut router = RpcRouter::default();
+    router.on("echo", |_: RpcPeer, text: String| async move { Ok(text) });
     let (node, caller, address) = pair(router).await;
     let carried = Arc::new(AtomicUsize::new(0));
     let forwarded = forward(address, carried.clone()).await;
@@ -375,9 +383,9 @@ async fn forward(to: SocketAddr, carried: Arc<AtomicUsize>) -> SocketAddr {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lane_skips_a_late_answer_and_reports_a_refusal() {
     let (release, released) = std::sync::mpsc::channel();
-    let mut router = Router::default();
+    let mut router = RpcRouter::default();
     let released = std::sync::Mutex::new(released);
-    router.on("block", move |who: Requester, (): ()| {
+    router.on("block", move |who: RpcPeer, (): ()| {
         assert!(who.is_on_lane());
         std::future::ready(Ok::<u64, _>(released.lock().unwrap().recv().unwrap()))
     });

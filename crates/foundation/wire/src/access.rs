@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 
 use http::StatusCode;
 
-use quorate_base::{Boxed, RegionName};
+use quorate_base::{BoxedFuture, RegionName};
 pub use quorate_policy::{
-    Delegation, Demand, Depth, Kind as PolicyKind, Lookup, Malformed, Need, Policy, Scope,
-    ServiceRole, keys,
+    AllowRequirement, AllowedResources, ContextDepth, MalformedPolicy, OwnerLookup, Policy,
+    PolicyDocumentKind as PolicyKind, RequiredPermission, RoleDelegation, ServiceRole,
+    condition_keys,
 };
 
 use crate::error::{FrontDoorError, UNAVAILABLE};
-use crate::service::Call;
+use crate::service::VerifiedCall;
 
 /// An extension of each HTTP request that came over TLS. It makes `aws:SecureTransport` true.
 #[derive(Debug, Clone, Copy)]
@@ -20,7 +21,7 @@ pub struct SecureTransport;
 
 /// The kinds of call that the audit trail tells apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Effect {
+pub enum AuditCategory {
     /// An API call that only reads. It is audited only if it is refused.
     Read,
     /// An API call that reads secrets or logs, or uses a key. It is always audited.
@@ -35,28 +36,35 @@ pub enum Effect {
 
 /// The AWS API operation that a call requests, with how it is audited.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Operation {
+pub struct ApiOperation {
     /// The operation's name, as in `CreateTable`.
     pub name: Cow<'static, str>,
     /// The operation's kind, which decides whether it is audited.
-    pub effect: Effect,
+    pub effect: AuditCategory,
     /// The request parameters whose values its audit record shows.
     pub audited: &'static [&'static str],
 }
 
-impl Operation {
+impl ApiOperation {
     /// An operation that Quorate does not implement. Whether it is a read or a change is guessed from its verb.
     #[must_use]
-    pub fn foreign(name: &str) -> Operation {
+    pub fn foreign(name: &str) -> ApiOperation {
         let verbs = ["Describe", "Download", "Get", "List", "Lookup", "Simulate"];
         let reads = verbs.iter().any(|verb| name.starts_with(verb));
-        Operation::new(name, if reads { Effect::Read } else { Effect::Change })
+        ApiOperation::new(
+            name,
+            if reads {
+                AuditCategory::Read
+            } else {
+                AuditCategory::Change
+            },
+        )
     }
 
     /// An operation whose audit record shows none of its request parameters' values.
     #[must_use]
-    pub fn new(name: &str, effect: Effect) -> Operation {
-        Operation {
+    pub fn new(name: &str, effect: AuditCategory) -> ApiOperation {
+        ApiOperation {
             name: name.to_owned().into(),
             effect,
             audited: &[],
@@ -65,11 +73,11 @@ impl Operation {
 }
 
 /// All permissions that a call needs, or the error to return to its caller.
-pub type Needs<'a> = Boxed<'a, Result<Vec<Need>, FrontDoorError>>;
+pub type RequiredPermissions<'a> = BoxedFuture<'a, Result<Vec<RequiredPermission>, FrontDoorError>>;
 
 /// The part of `x-amz-target` after its last dot.
 #[must_use]
-pub fn target_operation(call: &Call) -> Option<&str> {
+pub fn target_operation(call: &VerifiedCall) -> Option<&str> {
     call.headers
         .get("x-amz-target")?
         .to_str()
@@ -101,19 +109,25 @@ pub const PASS_ROLE: &str = "iam:PassRole";
 
 /// The permission to pass a role to a service, such as `rds`.
 #[must_use]
-pub fn pass_role(role: &str, service: &str) -> Need {
-    Need::new(PASS_ROLE, role).key(
-        keys::iam::PassedToService,
+pub fn pass_role(role: &str, service: &str) -> RequiredPermission {
+    RequiredPermission::new(PASS_ROLE, role).key(
+        condition_keys::iam::PassedToService,
         [format!("{service}.amazonaws.com")],
     )
 }
 
 /// The permissions needed by a call that also sets or removes tags, in a service that has `TagResource` and `UntagResource`.
 #[must_use]
-pub fn with_tagging(need: Need, added: &BTreeMap<String, String>, removed: &[String]) -> Vec<Need> {
-    let mut need = need.request_tags(added).key(keys::aws::TagKeys, removed);
+pub fn with_tagging(
+    need: RequiredPermission,
+    added: &BTreeMap<String, String>,
+    removed: &[String],
+) -> Vec<RequiredPermission> {
+    let mut need = need
+        .request_tags(added)
+        .key(condition_keys::aws::TagKeys, removed);
     if need.is_creation() {
-        need = need.created_with_request_tags(keys::aws::ResourceTag);
+        need = need.created_with_request_tags(condition_keys::aws::ResourceTag);
     }
     let (service, _) = need.action.split_once(':').unwrap_or_default();
     let mut needs = vec![need.clone()];
@@ -124,8 +138,12 @@ pub fn with_tagging(need: Need, added: &BTreeMap<String, String>, removed: &[Str
 }
 
 /// The interface for fetching a resource's IAM context from the region and service that own it.
-pub trait Owners: Send + Sync {
-    /// Asks the service that owns a resource for the facts, such as tags, that a required permission's [`Lookup`] names. `from` is
+pub trait ResourceOwnerLookup: Send + Sync {
+    /// Asks the service that owns a resource for the facts, such as tags, that a required permission's [`OwnerLookup`] names. `from` is
     /// the called region. The returned permissions replace this one, and may need lookups too.
-    fn complete<'a>(&'a self, from: &'a RegionName, need: Need) -> Needs<'a>;
+    fn complete<'a>(
+        &'a self,
+        from: &'a RegionName,
+        need: RequiredPermission,
+    ) -> RequiredPermissions<'a>;
 }

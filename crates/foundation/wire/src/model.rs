@@ -1,21 +1,21 @@
 //! Operations and parameters from AWS's models. `cargo xtask models` writes each service's `model.rs` in terms of these macros.
 
-use crate::access::{Effect, Operation};
+use crate::access::{ApiOperation, AuditCategory};
 
 /// The name of one AWS API operation, its request parameters' names, and how it is audited.
 #[derive(Debug)]
-pub struct Signature {
+pub struct OperationSignature {
     /// The operation's name, as in `CreateKey`.
     pub name: &'static str,
     /// The operation's kind, which decides whether the audit trail records it.
-    pub effect: Effect,
+    pub effect: AuditCategory,
     /// The parameters whose values an audit record shows.
     pub audited: &'static [&'static str],
     /// The parameters whose values an audit record omits.
     pub hidden: &'static [&'static str],
 }
 
-impl Signature {
+impl OperationSignature {
     /// Whether the API operation has a request parameter of this name.
     #[must_use]
     pub fn has(&self, member: &str) -> bool {
@@ -29,7 +29,7 @@ pub trait Operations: Copy + Send + Sync + 'static {
     fn parse(name: &str) -> Option<Self>;
 
     /// The operation's request parameter names, and its kind for auditing.
-    fn signature(self) -> &'static Signature;
+    fn signature(self) -> &'static OperationSignature;
 
     /// The operation's name in AWS's API.
     fn name(self) -> &'static str {
@@ -38,19 +38,19 @@ pub trait Operations: Copy + Send + Sync + 'static {
 
     /// Describes how the operation with this name is audited, whether or not Quorate implements it.
     #[must_use]
-    fn audited(name: &str) -> Operation {
+    fn audited(name: &str) -> ApiOperation {
         match Self::parse(name).map(Self::signature) {
-            Some(&Signature {
+            Some(&OperationSignature {
                 name,
                 effect,
                 audited,
                 ..
-            }) => Operation {
+            }) => ApiOperation {
                 name: name.into(),
                 effect,
                 audited,
             },
-            None => Operation::foreign(name),
+            None => ApiOperation::foreign(name),
         }
     }
 }
@@ -71,11 +71,11 @@ macro_rules! operations {
                 }
             }
 
-            fn signature(self) -> &'static $crate::model::Signature {
+            fn signature(self) -> &'static $crate::model::OperationSignature {
                 match self {
-                    $(Op::$name => &$crate::model::Signature {
+                    $(Op::$name => &$crate::model::OperationSignature {
                         name: stringify!($name),
-                        effect: $crate::access::Effect::$effect,
+                        effect: $crate::access::AuditCategory::$effect,
                         audited: &[$(stringify!($audited)),*],
                         hidden: &[$(stringify!($hidden)),*],
                     },)*
@@ -104,7 +104,7 @@ macro_rules! input {
         impl $crate::frame::Input for Input {
             const REFUSED: &'static [(&'static str, &'static str)] = &[$(($refused, $remedy)),*];
 
-            fn take(given: &mut $crate::frame::Given) -> Result<Input, $crate::frame::Refusal> {
+            fn take(given: &mut $crate::frame::RawParameters) -> Result<Input, $crate::frame::ApiCallError> {
                 Ok(Input { $($field: given.take($name)?,)* })
             }
         }

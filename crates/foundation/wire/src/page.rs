@@ -4,8 +4,8 @@
 //! removed between two requests.
 
 use crate::error::InputError;
-use crate::query::Params;
-use crate::xml::Element;
+use crate::query::QueryParams;
+use crate::xml::XmlElement;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
@@ -34,7 +34,7 @@ impl PageRequest {
     ///
     /// # Errors
     /// As `InputError`.
-    pub fn read(params: &Params<'_>) -> Result<PageRequest, InputError> {
+    pub fn read(params: &QueryParams<'_>) -> Result<PageRequest, InputError> {
         PageRequest::read_within(params, RECORDS_MAX)
     }
 
@@ -42,7 +42,7 @@ impl PageRequest {
     ///
     /// # Errors
     /// As `InputError`.
-    pub fn read_within(params: &Params<'_>, max: i64) -> Result<PageRequest, InputError> {
+    pub fn read_within(params: &QueryParams<'_>, max: i64) -> Result<PageRequest, InputError> {
         let requested = params
             .integer("MaxRecords")?
             .unwrap_or(max.min(RECORDS_MAX));
@@ -62,7 +62,7 @@ impl PageRequest {
     ///
     /// # Errors
     /// As `InputError`.
-    pub fn read_token(params: &Params<'_>) -> Result<PageRequest, InputError> {
+    pub fn read_token(params: &QueryParams<'_>) -> Result<PageRequest, InputError> {
         let requested = params.integer("MaxResults")?.unwrap_or(RESULTS_DEFAULT);
         let invalid = || {
             InputError::Invalid(format!(
@@ -100,17 +100,21 @@ impl PageRequest {
 impl<T> Page<T> {
     /// The page as a list element, with the marker of the next page where there is one.
     #[must_use]
-    pub fn into_result(self, list: &'static str, make: impl FnMut(T) -> Element) -> Vec<Element> {
+    pub fn into_result(
+        self,
+        list: &'static str,
+        make: impl FnMut(T) -> XmlElement,
+    ) -> Vec<XmlElement> {
         let marker = self
             .marker
-            .map(|marker| Element::text(self.marker_name, marker));
-        let mut result = vec![Element::list(list, self.items, make)];
+            .map(|marker| XmlElement::text(self.marker_name, marker));
+        let mut result = vec![XmlElement::list(list, self.items, make)];
         result.extend(marker);
         result
     }
 }
 
-fn read_marker(params: &Params<'_>, name: &str) -> Result<Option<String>, InputError> {
+fn read_marker(params: &QueryParams<'_>, name: &str) -> Result<Option<String>, InputError> {
     let Some(text) = params.text(name) else {
         return Ok(None);
     };
@@ -124,12 +128,12 @@ fn read_marker(params: &Params<'_>, name: &str) -> Result<Option<String>, InputE
 
 #[cfg(test)]
 mod tests {
-    use crate::query::Form;
+    use crate::query::QueryForm;
 
     use super::*;
 
     fn request(text: &str) -> Result<PageRequest, InputError> {
-        PageRequest::read(&Form::parse(text.as_bytes()).unwrap().root())
+        PageRequest::read(&QueryForm::parse(text.as_bytes()).unwrap().root())
     }
 
     #[test]

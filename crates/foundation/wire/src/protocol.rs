@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::cbor;
 use crate::error::FrontDoorError;
-use crate::xml::Element;
+use crate::xml::XmlElement;
 
 const SMITHY_PROTOCOL: &str = "smithy-protocol";
 
@@ -58,15 +58,15 @@ impl Protocol {
         } else {
             "Sender"
         };
-        let inner = Element::new("Error")
+        let inner = XmlElement::new("Error")
             .field("Code", error.code)
             .field("Message", &error.message);
         let document = match self {
-            Protocol::Query => Element::new("ErrorResponse")
+            Protocol::Query => XmlElement::new("ErrorResponse")
                 .with(inner.field("Type", side))
                 .field("RequestId", request_id),
-            Protocol::Ec2 => Element::new("Response")
-                .with(Element::new("Errors").with(inner))
+            Protocol::Ec2 => XmlElement::new("Response")
+                .with(XmlElement::new("Errors").with(inner))
                 .field("RequestID", request_id),
             Protocol::S3 => inner.field("RequestId", request_id),
             Protocol::Json | Protocol::Cbor => {

@@ -87,21 +87,21 @@ impl QueryError {
 
 /// All form-encoded parameters of one Query protocol request, ordered by name.
 #[derive(Debug, Clone, Default)]
-pub struct Form {
-    values: BTreeMap<String, Value>,
+pub struct QueryForm {
+    values: BTreeMap<String, QueryFormValue>,
 }
 
 /// A request parameter's value, with a flag that records whether a handler read it. Clones share the flag.
 #[derive(Debug, Clone)]
-struct Value {
+struct QueryFormValue {
     text: String,
     is_read: Arc<AtomicBool>,
 }
 
-impl Value {
-    fn new(text: String) -> Value {
+impl QueryFormValue {
+    fn new(text: String) -> QueryFormValue {
         let is_read = Arc::default();
-        Value { text, is_read }
+        QueryFormValue { text, is_read }
     }
 
     fn read(&self) -> &str {
@@ -110,13 +110,13 @@ impl Value {
     }
 }
 
-impl Form {
+impl QueryForm {
     /// Reads the parameters of a request: those of the target's query string and those of the body.
     ///
     /// # Errors
     /// `Malformed`, `Repeated` or `TooLarge`.
-    pub fn of_request(target: &str, body: &[u8]) -> Result<Form, QueryError> {
-        let mut form = Form::default();
+    pub fn of_request(target: &str, body: &[u8]) -> Result<QueryForm, QueryError> {
+        let mut form = QueryForm::default();
         if let Some((_, query)) = target.split_once('?') {
             form.read(query.as_bytes())?;
         }
@@ -128,15 +128,15 @@ impl Form {
     ///
     /// # Errors
     /// `Malformed`, `Repeated` or `TooLarge`.
-    pub fn parse(text: &[u8]) -> Result<Form, QueryError> {
-        let mut form = Form::default();
+    pub fn parse(text: &[u8]) -> Result<QueryForm, QueryError> {
+        let mut form = QueryForm::default();
         form.read(text)?;
         Ok(form)
     }
 
     /// Converts the values of these parameters to lower case. For a list, that is each of its items.
     #[must_use]
-    pub fn with_lower_case(mut self, parameters: &[&str]) -> Form {
+    pub fn with_lower_case(mut self, parameters: &[&str]) -> QueryForm {
         for (name, value) in &mut self.values {
             let parameter = name.split_once('.').map_or(name.as_str(), |(list, _)| list);
             if parameters.contains(&parameter) {
@@ -148,8 +148,8 @@ impl Form {
 
     /// The request's top-level parameters, for an action's handler to read.
     #[must_use]
-    pub fn root(&self) -> Params<'_> {
-        Params {
+    pub fn root(&self) -> QueryParams<'_> {
+        QueryParams {
             form: self,
             prefix: String::new(),
         }
@@ -164,8 +164,9 @@ impl Form {
 
     /// The names of the request parameters that have a non-empty value, but that no handler has read.
     pub fn unread(&self) -> impl Iterator<Item = &str> {
-        let is_unread =
-            |value: &Value| !value.text.is_empty() && !value.is_read.load(Ordering::Relaxed);
+        let is_unread = |value: &QueryFormValue| {
+            !value.text.is_empty() && !value.is_read.load(Ordering::Relaxed)
+        };
         let unread = self
             .values
             .iter()
@@ -191,7 +192,7 @@ impl Form {
             if self.values.contains_key(&name) {
                 return Err(QueryError::Repeated(name));
             }
-            self.values.insert(name, Value::new(value));
+            self.values.insert(name, QueryFormValue::new(value));
         }
         Ok(())
     }
@@ -199,16 +200,19 @@ impl Form {
 
 /// A request's parameters, or one structure among them.
 #[derive(Debug, Clone)]
-pub struct Params<'a> {
-    form: &'a Form,
+pub struct QueryParams<'a> {
+    form: &'a QueryForm,
     prefix: String,
 }
 
-impl<'a> Params<'a> {
+impl<'a> QueryParams<'a> {
     /// A request parameter's value as it was given, even if it is empty.
     #[must_use]
     pub fn raw(&self, name: &str) -> Option<&'a str> {
-        self.form.values.get(&self.full(name)).map(Value::read)
+        self.form
+            .values
+            .get(&self.full(name))
+            .map(QueryFormValue::read)
     }
 
     /// A string parameter's value; none if it is absent or empty.
@@ -267,12 +271,12 @@ impl<'a> Params<'a> {
     /// Parses a Boolean parameter, which defaults to false.
     ///
     /// # Errors
-    /// As [`Params::boolean`].
+    /// As [`QueryParams::boolean`].
     pub fn flag(&self, name: &str) -> Result<bool, QueryError> {
         Ok(self.boolean(name)?.unwrap_or(false))
     }
 
-    /// The values of a list parameter, as [`Params::texts`] reads them; empty if the parameter is absent.
+    /// The values of a list parameter, as [`QueryParams::texts`] reads them; empty if the parameter is absent.
     #[must_use]
     pub fn list(&self, name: &str, item: &str) -> Vec<&'a str> {
         self.texts(name, item).unwrap_or_default()
@@ -304,7 +308,7 @@ impl<'a> Params<'a> {
 
     /// A list of structures, spelled as for `texts` with the fields after the number: `Tags.Tag.1.Key`.
     #[must_use]
-    pub fn structures(&self, name: &str, item: &str) -> Vec<Params<'a>> {
+    pub fn structures(&self, name: &str, item: &str) -> Vec<QueryParams<'a>> {
         let list = format!("{}.", self.full(name));
         let mut found = BTreeMap::new();
         let names = self
@@ -330,31 +334,33 @@ impl<'a> Params<'a> {
         let form = self.form;
         found
             .into_values()
-            .map(|prefix| Params { form, prefix })
+            .map(|prefix| QueryParams { form, prefix })
             .collect()
     }
 
     /// Copies the request's parameters, renames some, and adds those in `more`. `word` is given each name's part before the first
     /// dot, and returns its replacement, if any.
     #[must_use]
-    pub fn in_other_words<'w>(
+    pub fn with_renamed<'w>(
         &self,
         word: impl Fn(&str) -> Option<&'w str>,
         more: &[(&str, &str)],
-    ) -> Form {
+    ) -> QueryForm {
         let renamed = |name: &String| {
             let (first, rest) = name.split_at(name.find('.').unwrap_or(name.len()));
             word(first).map_or_else(|| name.clone(), |other| format!("{other}{rest}"))
         };
         let given = self.form.values.iter();
-        let mut values: BTreeMap<String, Value> = given
+        let mut values: BTreeMap<String, QueryFormValue> = given
             .map(|(name, value)| (renamed(name), value.clone()))
             .collect();
         let more = more.iter();
         values.extend(
-            more.map(|(name, value)| ((*name).to_owned(), Value::new((*value).to_owned()))),
+            more.map(|(name, value)| {
+                ((*name).to_owned(), QueryFormValue::new((*value).to_owned()))
+            }),
         );
-        Form { values }
+        QueryForm { values }
     }
 
     fn full(&self, name: &str) -> String {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{Response, StatusCode};
 
-use crate::xml::Element;
+use crate::xml::XmlElement;
 
 /// The header that repeats the request's id.
 const REQUEST_ID_HEADER: HeaderName = HeaderName::from_static("x-amzn-requestid");
@@ -17,14 +17,14 @@ const REQUEST_ID_HEADER: HeaderName = HeaderName::from_static("x-amzn-requestid"
 pub fn success(
     action: &str,
     namespace: &'static str,
-    result: Vec<Element>,
+    result: Vec<XmlElement>,
     request_id: &str,
 ) -> Response<Bytes> {
-    let mut envelope = Element::new(format!("{action}Response")).namespace(namespace);
+    let mut envelope = XmlElement::new(format!("{action}Response")).namespace(namespace);
     if !result.is_empty() {
-        envelope = envelope.with(Element::new(format!("{action}Result")).with_all(result));
+        envelope = envelope.with(XmlElement::new(format!("{action}Result")).with_all(result));
     }
-    let metadata = Element::new("ResponseMetadata").field("RequestId", request_id);
+    let metadata = XmlElement::new("ResponseMetadata").field("RequestId", request_id);
     respond(StatusCode::OK, &envelope.with(metadata), request_id)
 }
 
@@ -42,18 +42,18 @@ pub fn failure(
     } else {
         "Sender"
     };
-    let error = Element::new("Error")
+    let error = XmlElement::new("Error")
         .field("Type", at_fault)
         .field("Code", code)
         .field("Message", message);
-    let envelope = Element::new("ErrorResponse")
+    let envelope = XmlElement::new("ErrorResponse")
         .namespace(namespace)
         .with(error)
         .field("RequestId", request_id);
     respond(status, &envelope, request_id)
 }
 
-fn respond(status: StatusCode, envelope: &Element, request_id: &str) -> Response<Bytes> {
+fn respond(status: StatusCode, envelope: &XmlElement, request_id: &str) -> Response<Bytes> {
     let mut response = Response::new(Bytes::from(envelope.to_document()));
     *response.status_mut() = status;
     let headers = response.headers_mut();
@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn a_result_stands_in_its_envelope() {
-        let response = success("Get", "urn:x", vec![Element::text("A", 1)], "id-1");
+        let response = success("Get", "urn:x", vec![XmlElement::text("A", 1)], "id-1");
         assert_eq!(response.status(), StatusCode::OK);
         assert_eq!(response.headers()["content-type"], "text/xml");
         assert_eq!(response.headers()["x-amzn-RequestId"], "id-1");

@@ -7,13 +7,13 @@ use bytes::Bytes;
 use http::{HeaderValue, Response, StatusCode};
 use quorate_base::{AccountId, RegionName};
 
-use crate::access::{Depth, Need, Needs, Operation};
+use crate::access::{ApiOperation, ContextDepth, RequiredPermission, RequiredPermissions};
 use crate::error::FrontDoorError;
 use crate::model::Operations;
-use crate::query::{Form, Params, QueryError};
+use crate::query::{QueryError, QueryForm, QueryParams};
 use crate::query_response;
-use crate::service::{Answer, Call, Service};
-use crate::xml::Element;
+use crate::service::{ApiResponseFuture, AwsService, VerifiedCall};
+use crate::xml::XmlElement;
 
 /// The response header that lists the request parameters which were ignored. AWS ignores unknown parameters too, but silently.
 pub(crate) const IGNORED_HEADER: &str = "x-quorate-ignored";
@@ -32,7 +32,7 @@ pub struct QueryCall<'a, R> {
     /// The request's `Host` header.
     pub host: Option<&'a str>,
     /// The action's parameters.
-    pub params: Params<'a>,
+    pub params: QueryParams<'a>,
 }
 
 /// The service-specific part of an AWS service that uses the Query protocol, such as RDS or ElastiCache.
@@ -56,13 +56,13 @@ pub trait QueryApi: 'static {
     /// Executes an API action, and returns the XML elements of its result.
     fn perform(
         request: QueryCall<'_, Self::Region>,
-    ) -> impl Future<Output = Result<Vec<Element>, Self::Error>> + Send;
+    ) -> impl Future<Output = Result<Vec<XmlElement>, Self::Error>> + Send;
 
-    /// The IAM permissions that the call requires, as [`Service::needs`] defines them.
+    /// The IAM permissions that the call requires, as [`AwsService::needs`] defines them.
     fn needs(
         request: QueryCall<'_, Self::Region>,
-        depth: Depth,
-    ) -> impl Future<Output = Result<Vec<Need>, Self::Error>> + Send;
+        depth: ContextDepth,
+    ) -> impl Future<Output = Result<Vec<RequiredPermission>, Self::Error>> + Send;
 
     /// The HTTP status and AWS's code.
     fn wire(error: &Self::Error) -> (StatusCode, &'static str);
@@ -83,14 +83,14 @@ impl<A: QueryApi> QueryService<A> {
         }
     }
 
-    fn form(call: &Call) -> Result<Form, QueryError> {
-        Ok(Form::of_request(&call.target, &call.body)?.with_lower_case(A::CASELESS))
+    fn form(call: &VerifiedCall) -> Result<QueryForm, QueryError> {
+        Ok(QueryForm::of_request(&call.target, &call.body)?.with_lower_case(A::CASELESS))
     }
 
     fn parse_call<'a>(
         &'a self,
-        call: &'a Call,
-        form: &'a Form,
+        call: &'a VerifiedCall,
+        form: &'a QueryForm,
     ) -> Result<QueryCall<'a, A::Region>, QueryError> {
         let params = form.root();
         let action = params.text("Action").ok_or(QueryError::MissingAction)?;
@@ -113,7 +113,7 @@ impl<A: QueryApi> QueryService<A> {
         })
     }
 
-    async fn answer(&self, call: &Call) -> Result<Response<Bytes>, A::Error> {
+    async fn answer(&self, call: &VerifiedCall) -> Result<Response<Bytes>, A::Error> {
         let form = Self::form(call)?;
         let requested = self.parse_call(call, &form)?;
         let action = requested.action;
@@ -126,17 +126,17 @@ impl<A: QueryApi> QueryService<A> {
     }
 }
 
-impl<A: QueryApi> Service for QueryService<A> {
+impl<A: QueryApi> AwsService for QueryService<A> {
     fn signing_name(&self) -> &'static str {
         A::SIGNING_NAME
     }
 
-    fn operation(&self, call: &Call) -> Option<Operation> {
-        let form = Form::of_request(&call.target, &call.body).ok()?;
+    fn operation(&self, call: &VerifiedCall) -> Option<ApiOperation> {
+        let form = QueryForm::of_request(&call.target, &call.body).ok()?;
         form.root().text("Action").map(A::Op::audited)
     }
 
-    fn needs<'a>(&'a self, call: &'a Call, depth: Depth) -> Needs<'a> {
+    fn needs<'a>(&'a self, call: &'a VerifiedCall, depth: ContextDepth) -> RequiredPermissions<'a> {
         let needs = async move {
             let form = Self::form(call)?;
             A::needs(self.parse_call(call, &form)?, depth).await
@@ -153,7 +153,7 @@ impl<A: QueryApi> Service for QueryService<A> {
         })
     }
 
-    fn call(&self, call: Call) -> Answer<'_> {
+    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
         Box::pin(async move {
             let request = &call.request_id;
             match self.answer(&call).await {

@@ -9,11 +9,13 @@ use bytes::Bytes;
 use http::{HeaderMap, Method, Response};
 use quorate_base::{AccountId, RegionName};
 
-use crate::access::{Depth, Needs, Operation, Scope, target_operation};
+use crate::access::{
+    AllowedResources, ApiOperation, ContextDepth, RequiredPermissions, target_operation,
+};
 
 /// One AWS API request whose signature the gateway has already verified.
 #[derive(Debug, Clone)]
-pub struct Call {
+pub struct VerifiedCall {
     /// Region of the credential scope.
     pub region: RegionName,
     /// The account that owns the access key.
@@ -30,15 +32,15 @@ pub struct Call {
     pub headers: HeaderMap,
     /// The whole body; its size is bounded by the gateway.
     pub body: Bytes,
-    /// The request body, if authorization ([`Service::needs`]) has already parsed it.
-    pub decoded: Decoded,
+    /// The request body, if authorization ([`AwsService::needs`]) has already parsed it.
+    pub decoded: ParsedBodyCache,
 }
 
 /// Caches a parsed request body between authorization and the handler. A clone starts empty, since it may get another body.
 #[derive(Debug, Default)]
-pub struct Decoded(Mutex<Option<Box<dyn Any + Send>>>);
+pub struct ParsedBodyCache(Mutex<Option<Box<dyn Any + Send>>>);
 
-impl Decoded {
+impl ParsedBodyCache {
     /// Caches the parsed request body for the handler.
     pub fn put(&self, request: Box<dyn Any + Send>) {
         *self.0.lock().expect("no holder panics") = Some(request);
@@ -55,15 +57,15 @@ impl Decoded {
     }
 }
 
-impl Clone for Decoded {
-    fn clone(&self) -> Decoded {
-        Decoded::default()
+impl Clone for ParsedBodyCache {
+    fn clone(&self) -> ParsedBodyCache {
+        ParsedBodyCache::default()
     }
 }
 
 /// Whether Quorate or an upstream endpoint answers a call, for a service that Quorate implements only in part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Side {
+pub enum LocalOrUpstream {
     /// Quorate answers the call.
     Here,
     /// The upstream endpoint to which the service is forwarded answers the call.
@@ -73,11 +75,11 @@ pub enum Side {
 }
 
 /// The future of a service's HTTP response to an API call.
-pub type Answer<'a> = Pin<Box<dyn Future<Output = Response<Bytes>> + Send + 'a>>;
+pub type ApiResponseFuture<'a> = Pin<Box<dyn Future<Output = Response<Bytes>> + Send + 'a>>;
 
 /// An AWS service, as the gateway sees it. A service answers every call, errors included, in its own
 /// protocol; the gateway knows none of its rules.
-pub trait Service: Send + Sync {
+pub trait AwsService: Send + Sync {
     /// The service name in the credential scope, as in `rds`.
     fn signing_name(&self) -> &'static str;
 
@@ -88,33 +90,37 @@ pub trait Service: Send + Sync {
     }
 
     /// Whether the service speaks several protocols. The gateway then formats errors in each request's protocol, instead of calling
-    /// [`Service::refuse`].
+    /// [`AwsService::refuse`].
     fn has_several_protocols(&self) -> bool {
         false
     }
 
     /// Whether Quorate or the upstream endpoint answers this call. Called only if the service can be forwarded.
-    fn side(&self, _call: &Call) -> Side {
-        Side::Here
+    fn side(&self, _call: &VerifiedCall) -> LocalOrUpstream {
+        LocalOrUpstream::Here
     }
 
     /// The operation that a call asks for. It is asked for every call, so it must be cheap.
-    fn operation(&self, call: &Call) -> Option<Operation> {
-        target_operation(call).map(Operation::foreign)
+    fn operation(&self, call: &VerifiedCall) -> Option<ApiOperation> {
+        target_operation(call).map(ApiOperation::foreign)
     }
 
-    /// The permissions that a call needs. It must resolve names exactly as [`Service::call`] does, and change nothing. An empty
+    /// The permissions that a call needs. It must resolve names exactly as [`AwsService::call`] does, and change nothing. An empty
     /// list means that the operation has no rule: only an administrator's key may call it.
-    fn needs<'a>(&'a self, _call: &'a Call, _depth: Depth) -> Needs<'a> {
+    fn needs<'a>(
+        &'a self,
+        _call: &'a VerifiedCall,
+        _depth: ContextDepth,
+    ) -> RequiredPermissions<'a> {
         Box::pin(std::future::ready(Ok(Vec::new())))
     }
 
     /// Executes one API call, and returns its HTTP response.
-    fn call(&self, call: Call) -> Answer<'_>;
+    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_>;
 
     /// Answers a call that was authorized for an object prefix. It must touch only the objects that the caller's policy scope
     /// allows.
-    fn call_within(&self, call: Call, _scope: Scope) -> Answer<'_> {
+    fn call_within(&self, call: VerifiedCall, _scope: AllowedResources) -> ApiResponseFuture<'_> {
         self.call(call)
     }
 
@@ -134,7 +140,7 @@ macro_rules! into_service {
             /// The finished service, for a gateway.
             #[must_use]
             #[inline(never)]
-            pub fn into_service(self) -> ::std::sync::Arc<dyn $crate::service::Service> {
+            pub fn into_service(self) -> ::std::sync::Arc<dyn $crate::service::AwsService> {
                 ::std::sync::Arc::new(self)
             }
         }

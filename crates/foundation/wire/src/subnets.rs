@@ -1,6 +1,6 @@
 //! The subnets of RDS's and ElastiCache's subnet groups. They are only recorded, because a Quorate region has one network.
 
-use quorate_base::{Boxed, RegionName, ZoneName};
+use quorate_base::{BoxedFuture, RegionName, ZoneName};
 
 const SUBNET_CHARS_MAX: usize = 255;
 /// The VPC id reported for subnets that the upstream EC2 endpoint does not know.
@@ -24,12 +24,12 @@ pub trait SubnetSource: Send + Sync {
         &'a self,
         region: &'a RegionName,
         ids: &'a [&'a str],
-    ) -> Boxed<'a, Result<Vec<Subnet>, String>>;
+    ) -> BoxedFuture<'a, Result<Vec<Subnet>, String>>;
 }
 
 /// The subnets of a subnet group, with their zones and their VPC.
 #[derive(Debug, Clone)]
-pub struct Placed {
+pub struct SubnetPlacement {
     /// The subnet ids, each with its zone.
     pub subnets: Vec<(String, ZoneName)>,
     /// The subnets' VPC; none means [`OWN_VPC`].
@@ -40,7 +40,11 @@ pub struct Placed {
 ///
 /// # Errors
 /// The first id that is not a valid subnet id, or whose subnet is in another VPC than the others.
-pub fn spread(ids: &[&str], zones: &[ZoneName], known: &[Subnet]) -> Result<Placed, String> {
+pub fn spread(
+    ids: &[&str],
+    zones: &[ZoneName],
+    known: &[Subnet],
+) -> Result<SubnetPlacement, String> {
     let mut in_turn = zones.iter().cycle();
     let mut subnets = Vec::new();
     let mut vpc = None;
@@ -60,7 +64,7 @@ pub fn spread(ids: &[&str], zones: &[ZoneName], known: &[Subnet]) -> Result<Plac
             subnets.push((id.to_owned(), zone.clone()));
         }
     }
-    Ok(Placed { subnets, vpc })
+    Ok(SubnetPlacement { subnets, vpc })
 }
 
 /// The subnets of the default group.

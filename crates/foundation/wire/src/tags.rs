@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::error::InputError;
-use crate::query::Params;
-use crate::xml::Element;
+use crate::query::QueryParams;
+use crate::xml::XmlElement;
 
 const KEY_CHARS_MAX: usize = 128;
 const VALUE_CHARS_MAX: usize = 256;
@@ -47,7 +47,7 @@ pub fn users_tags(tags: &[Tag]) -> Vec<Tag> {
 ///
 /// # Errors
 /// One is a system tag's.
-pub fn read_tag_keys<'p>(params: &Params<'p>) -> Result<Vec<&'p str>, InputError> {
+pub fn read_tag_keys<'p>(params: &QueryParams<'p>) -> Result<Vec<&'p str>, InputError> {
     let keys = params.list("TagKeys", "member");
     keys.iter()
         .filter(|key| is_reserved(key))
@@ -68,7 +68,7 @@ pub struct Tag {
 ///
 /// # Errors
 /// As [`InputError`].
-pub fn read_tags(params: &Params<'_>) -> Result<Vec<Tag>, InputError> {
+pub fn read_tags(params: &QueryParams<'_>) -> Result<Vec<Tag>, InputError> {
     let mut tags = Vec::new();
     let mut keys = BTreeSet::new();
     for given in params.structures("Tags", "Tag") {
@@ -109,9 +109,9 @@ pub fn check_tag_count(tags: &[Tag]) -> Result<(), InputError> {
 
 /// The `TagList` element.
 #[must_use]
-pub fn tag_list(tags: &[Tag]) -> Element {
-    Element::list("TagList", tags, |tag| {
-        Element::new("Tag")
+pub fn tag_list(tags: &[Tag]) -> XmlElement {
+    XmlElement::list("TagList", tags, |tag| {
+        XmlElement::new("Tag")
             .field("Key", &tag.key)
             .field("Value", &tag.value)
     })
@@ -160,7 +160,7 @@ pub fn check_tag_map(tags: &std::collections::BTreeMap<String, String>) -> Resul
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::query::Form;
+    use crate::query::QueryForm;
 
     fn read(pairs: &[(&str, &str)]) -> Result<Vec<Tag>, InputError> {
         let tag = |(number, (key, value)): (usize, &(&str, &str))| {
@@ -173,7 +173,7 @@ mod tests {
             )
         };
         let form: Vec<String> = pairs.iter().enumerate().map(tag).collect();
-        let form = Form::parse(form.join("&").as_bytes()).unwrap();
+        let form = QueryForm::parse(form.join("&").as_bytes()).unwrap();
         read_tags(&form.root())
     }
 

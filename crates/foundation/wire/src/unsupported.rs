@@ -2,9 +2,9 @@
 
 /// A table of unsupported AWS features. Each row has substrings of operation names, and the advice for callers. The first match
 /// counts.
-pub struct Unsupported(&'static [(&'static [&'static str], &'static str)]);
+pub struct UnsupportedFeatures(&'static [(&'static [&'static str], &'static str)]);
 
-impl Unsupported {
+impl UnsupportedFeatures {
     /// The message for an operation that is not offered. None if AWS has no such feature either.
     #[must_use]
     pub fn explain(&self, operation: &str) -> Option<String> {
@@ -20,7 +20,7 @@ impl Unsupported {
 
 /// The unsupported features of RDS and Aurora.
 #[rustfmt::skip]
-pub const RDS: Unsupported = Unsupported(&[
+pub const RDS: UnsupportedFeatures = UnsupportedFeatures(&[
     (&["SwitchoverReadReplica"], "Create a read replica in the other region, and promote it."),
     (&["Backtrack", "Branch"], "Use RestoreDBClusterToPointInTime."),
     (&["DBSecurityGroup"], "Use the hosts' firewall."),
@@ -43,7 +43,7 @@ pub const RDS: Unsupported = Unsupported(&[
 
 /// The unsupported features of ElastiCache.
 #[rustfmt::skip]
-pub const ELASTICACHE: Unsupported = Unsupported(&[
+pub const ELASTICACHE: UnsupportedFeatures = UnsupportedFeatures(&[
     (&["GlobalReplicationGroup"], "Create a replication group in each region."),
     (&["CacheSecurityGroup"], "Use the hosts' firewall."),
     (&["Reserved"], "Nothing is billed or reserved here."),
@@ -53,7 +53,7 @@ pub const ELASTICACHE: Unsupported = Unsupported(&[
 
 /// The unsupported features of DynamoDB.
 #[rustfmt::skip]
-pub const DYNAMODB: Unsupported = Unsupported(&[
+pub const DYNAMODB: UnsupportedFeatures = UnsupportedFeatures(&[
     (&["GlobalTable"], "Use UpdateTable with ReplicaUpdates."),
     (&["BulkOperation", "BulkPutItems"], "Use ImportTable or BatchWriteItem."),
     (&["SearchVectors"], "Use pgvector on PostgreSQL."),

@@ -10,18 +10,18 @@ use quick_xml::events::{BytesDecl, BytesEnd, BytesStart, BytesText, Event};
 
 /// One element: a name, and either text or children.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Element {
+pub struct XmlElement {
     name: Cow<'static, str>,
     namespace: Option<&'static str>,
     text: Option<String>,
-    children: Vec<Element>,
+    children: Vec<XmlElement>,
 }
 
-impl Element {
+impl XmlElement {
     /// An element with nothing in it.
     #[must_use]
-    pub fn new(name: impl Into<Cow<'static, str>>) -> Element {
-        Element {
+    pub fn new(name: impl Into<Cow<'static, str>>) -> XmlElement {
+        XmlElement {
             name: name.into(),
             namespace: None,
             text: None,
@@ -31,8 +31,8 @@ impl Element {
 
     /// An element with a text.
     #[must_use]
-    pub fn text(name: impl Into<Cow<'static, str>>, text: impl Display) -> Element {
-        let mut element = Element::new(name);
+    pub fn text(name: impl Into<Cow<'static, str>>, text: impl Display) -> XmlElement {
+        let mut element = XmlElement::new(name);
         element.text = Some(text.to_string());
         element
     }
@@ -42,9 +42,9 @@ impl Element {
     pub fn list<T>(
         name: &'static str,
         items: impl IntoIterator<Item = T>,
-        make: impl FnMut(T) -> Element,
-    ) -> Element {
-        let mut element = Element::new(name);
+        make: impl FnMut(T) -> XmlElement,
+    ) -> XmlElement {
+        let mut element = XmlElement::new(name);
         element.children = items.into_iter().map(make).collect();
         element
     }
@@ -55,40 +55,40 @@ impl Element {
         name: &'static str,
         item: &'static str,
         texts: impl IntoIterator<Item: Display>,
-    ) -> Element {
-        Element::list(name, texts, |text| Element::text(item, text))
+    ) -> XmlElement {
+        XmlElement::list(name, texts, |text| XmlElement::text(item, text))
     }
 
     /// Declares the namespace of this element and all in it.
     #[must_use]
-    pub fn namespace(mut self, namespace: &'static str) -> Element {
+    pub fn namespace(mut self, namespace: &'static str) -> XmlElement {
         self.namespace = Some(namespace);
         self
     }
 
     /// Adds a child.
     #[must_use]
-    pub fn with(mut self, child: Element) -> Element {
+    pub fn with(mut self, child: XmlElement) -> XmlElement {
         self.children.push(child);
         self
     }
 
     /// Adds several children.
     #[must_use]
-    pub fn with_all(mut self, children: impl IntoIterator<Item = Element>) -> Element {
+    pub fn with_all(mut self, children: impl IntoIterator<Item = XmlElement>) -> XmlElement {
         self.children.extend(children);
         self
     }
 
     /// Adds a child with a text.
     #[must_use]
-    pub fn field(self, name: &'static str, value: impl Display) -> Element {
-        self.with(Element::text(name, value))
+    pub fn field(self, name: &'static str, value: impl Display) -> XmlElement {
+        self.with(XmlElement::text(name, value))
     }
 
     /// Adds a child with a text when there is a value.
     #[must_use]
-    pub fn field_if(self, name: &'static str, value: Option<impl Display>) -> Element {
+    pub fn field_if(self, name: &'static str, value: Option<impl Display>) -> XmlElement {
         match value {
             Some(value) => self.field(name, value),
             None => self,
@@ -149,18 +149,18 @@ mod tests {
 
     use super::*;
 
-    fn text_of(element: &Element) -> String {
+    fn text_of(element: &XmlElement) -> String {
         String::from_utf8(element.to_document()).unwrap()
     }
 
     #[test]
     fn a_tree_is_written_with_escapes() {
-        let tree = Element::new("A")
+        let tree = XmlElement::new("A")
             .namespace("urn:x")
             .field("B", "1 < 2 & \"3\"")
             .field_if("C", None::<u8>)
-            .with(Element::list("L", [1, 2], |n| Element::text("n", n)))
-            .with(Element::new("E"));
+            .with(XmlElement::list("L", [1, 2], |n| XmlElement::text("n", n)))
+            .with(XmlElement::new("E"));
         assert_eq!(
             text_of(&tree),
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?><A xmlns=\"urn:x\">\
@@ -170,14 +170,14 @@ mod tests {
 
     #[test]
     fn characters_that_xml_cannot_carry_are_replaced() {
-        let written = text_of(&Element::text("A", "a\u{0}b\u{1b}c\r\u{ffff}d\te"));
+        let written = text_of(&XmlElement::text("A", "a\u{0}b\u{1b}c\r\u{ffff}d\te"));
         assert!(written.ends_with("<A>a\u{fffd}b\u{fffd}c\u{fffd}\u{fffd}d\te</A>"));
     }
 
     proptest! {
         #[test]
         fn every_text_gives_a_document_that_reads(text in any::<String>()) {
-            let document = Element::new("A").field("B", text).to_document();
+            let document = XmlElement::new("A").field("B", text).to_document();
             let mut reader = Reader::from_reader(document.as_slice());
             loop {
                 match reader.read_event() {

@@ -15,9 +15,9 @@ use crate::fault::{Fault, FaultTarget};
 use crate::verdict::OnProgress;
 
 pub use report::DynamoDbVerdict;
-pub use table::{DrillTable, Freshness, Reply};
+pub use table::{CallOutcome, DrillTable, ReadConsistency};
 
-use clients::Clients;
+use clients::TableClients;
 use report::TableFaultTimes;
 
 /// Backoff between attempts to read back the items that the clients appended.
@@ -77,9 +77,9 @@ async fn drill_on(
     drill: &DynamoDbDrill,
     on_progress: &OnProgress,
 ) -> anyhow::Result<DynamoDbVerdict> {
-    let clients = Clients::start(table, drill);
+    let clients = TableClients::start(table, drill);
     let mut timeline = Vec::new();
-    let mut note = |clients: &Clients, line: String| {
+    let mut note = |clients: &TableClients, line: String| {
         let at_ms = clients.now_us() / 1_000;
         on_progress(at_ms, &line);
         timeline.push((at_ms, line));

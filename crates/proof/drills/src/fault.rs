@@ -5,7 +5,7 @@ use std::fmt;
 use quorate_base::ZoneName;
 use serde::{Deserialize, Serialize};
 
-use crate::region::Boxed;
+use crate::region::BoxedFuture;
 
 /// A fault to inject into the primary's zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,7 +78,7 @@ pub trait FaultTarget: Send + Sync {
         fault: Fault,
         zone: &'a ZoneName,
         instance: &'a str,
-    ) -> Boxed<'a, anyhow::Result<()>>;
+    ) -> BoxedFuture<'a, anyhow::Result<()>>;
 
     /// Heals the fault: restarts killed processes, and resumes stopped ones. Not called for [`Fault::KillEngine`], which the region
     /// heals itself.
@@ -87,5 +87,5 @@ pub trait FaultTarget: Send + Sync {
         fault: Fault,
         zone: &'a ZoneName,
         instance: &'a str,
-    ) -> Boxed<'a, anyhow::Result<()>>;
+    ) -> BoxedFuture<'a, anyhow::Result<()>>;
 }

@@ -9,9 +9,11 @@ use futures_util::future::{join_all, try_join_all};
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
-use quorate_oracle::convergence::{ConvergenceVerdict, Items, Write, check_convergence};
+use quorate_oracle::convergence::{
+    ConvergenceVerdict, RegionItems, RegionWrite, check_convergence,
+};
 
-use crate::dynamodb::Reply;
+use crate::dynamodb::CallOutcome;
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT};
 
 /// The number of keys. It is prime, so that each client's stride visits all keys in a different order.
@@ -39,10 +41,10 @@ pub trait DrillGlobalTable {
         client: u32,
         key: &str,
         value: Option<u64>,
-    ) -> impl Future<Output = Reply>;
+    ) -> impl Future<Output = CallOutcome>;
 
     /// All items of a region, by a strong scan.
-    fn items(&self, region: usize) -> impl Future<Output = anyhow::Result<Items>>;
+    fn items(&self, region: usize) -> impl Future<Output = anyhow::Result<RegionItems>>;
 }
 
 /// The settings of the global table drill.
@@ -190,7 +192,7 @@ async fn write(
     client: u32,
     began: Instant,
     lasts: Duration,
-) -> Vec<Write> {
+) -> Vec<RegionWrite> {
     let name = table.regions().swap_remove(region);
     let mut history = Vec::new();
     for count in (1..).take_while(|_| began.elapsed() < lasts) {
@@ -198,11 +200,11 @@ async fn write(
         let value = (count % DELETE_EVERY > 0).then_some(u64::from(client) << 32 | count);
         let start_us = micros_since(began);
         let end_us = match table.write(region, client, &key, value).await {
-            Reply::Done => Some(micros_since(began)),
-            Reply::Unknown(_) => None,
-            Reply::Failed(_) | Reply::Found(_) => continue,
+            CallOutcome::Done => Some(micros_since(began)),
+            CallOutcome::Unknown(_) => None,
+            CallOutcome::Failed(_) | CallOutcome::Found(_) => continue,
         };
-        history.push(Write {
+        history.push(RegionWrite {
             key,
             region: name.clone(),
             value,

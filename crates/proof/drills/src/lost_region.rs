@@ -11,12 +11,12 @@ use anyhow::ensure;
 use serde::Serialize;
 
 use quorate_oracle::WriteId;
-use quorate_oracle::ledger::{History, LedgerVerdict, Outcome, check_ledger};
+use quorate_oracle::durability::{DurabilityVerdict, WriteHistory, WriteOutcome, check_ledger};
 
 use crate::multi_az::read_back;
 use crate::{
-    DatabaseTarget, DrillEngine, DrillInstance, EXIT_BROKEN, EXIT_KEPT, Ledger, MysqlLedger,
-    PostgresLedger, Workload, WorkloadConfig,
+    DatabaseTarget, DrillEngine, DrillInstance, EXIT_BROKEN, EXIT_KEPT, MysqlLedger,
+    PostgresLedger, Workload, WorkloadConfig, WriteLedger,
 };
 
 const FIRST_WRITE_WITHIN: Duration = Duration::from_secs(60);
@@ -35,9 +35,9 @@ pub trait DrillRegions {
 
 /// The data loss and downtime that losing a region caused.
 #[derive(Debug, Serialize)]
-pub struct RegionVerdict {
+pub struct RegionLossVerdict {
     #[serde(flatten)]
-    writes: LedgerVerdict,
+    writes: DurabilityVerdict,
     /// The time span of the lost writes: from the start of the first lost write to the last acknowledgement.
     lost_ms: u64,
     /// Writes that the replica has although they began after a lost write was acknowledged. Any such write means a gap in
@@ -47,13 +47,13 @@ pub struct RegionVerdict {
     promoted_ms: u64,
 }
 
-impl RegionVerdict {
-    fn new(history: &History, rows: &[WriteId], promoted_ms: u64) -> RegionVerdict {
+impl RegionLossVerdict {
+    fn new(history: &WriteHistory, rows: &[WriteId], promoted_ms: u64) -> RegionLossVerdict {
         let there: BTreeSet<&WriteId> = rows.iter().collect();
         let acknowledged = history
             .attempts
             .iter()
-            .filter(|write| write.outcome == Outcome::Acknowledged);
+            .filter(|write| write.outcome == WriteOutcome::Acknowledged);
         let last_us = acknowledged
             .clone()
             .map(|write| write.end_us)
@@ -66,7 +66,7 @@ impl RegionVerdict {
             .attempts
             .iter()
             .filter(|write| first_lost.is_some_and(|lost| write.start_us > lost.end_us));
-        RegionVerdict {
+        RegionLossVerdict {
             writes: check_ledger(history, rows),
             lost_ms: first_lost.map_or(0, |lost| (last_us - lost.start_us).div_ceil(1_000)),
             after_a_gap: later.filter(|write| there.contains(&write.id)).count(),
@@ -77,7 +77,7 @@ impl RegionVerdict {
     /// The exit status of the drill.
     #[must_use]
     pub fn exit_status(&self) -> u8 {
-        let but_for_losses = LedgerVerdict {
+        let but_for_losses = DurabilityVerdict {
             lost: 0,
             ..self.writes.clone()
         };
@@ -90,10 +90,10 @@ impl RegionVerdict {
     }
 }
 
-impl fmt::Display for RegionVerdict {
+impl fmt::Display for RegionLossVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let seconds = |ms| Duration::from_millis(ms).as_secs_f64();
-        let LedgerVerdict {
+        let DurabilityVerdict {
             lost, acknowledged, ..
         } = self.writes;
         writeln!(
@@ -129,9 +129,9 @@ pub async fn run_lost_region(
     clients: u32,
     lasts: Duration,
     on_progress: &(dyn Fn(u64, &str) + Send + Sync),
-) -> anyhow::Result<RegionVerdict> {
+) -> anyhow::Result<RegionLossVerdict> {
     let (source, replica) = regions.create().await?;
-    let (promoted, ledger): (Arc<dyn Ledger>, Arc<dyn Ledger>) =
+    let (promoted, ledger): (Arc<dyn WriteLedger>, Arc<dyn WriteLedger>) =
         if source.engine == DrillEngine::Postgres {
             let ledger = PostgresLedger::prepare(source.target).await?;
             (Arc::new(ledger.at(replica)), Arc::new(ledger))
@@ -171,7 +171,7 @@ pub async fn run_lost_region(
     };
     let (history, promotion) = tokio::join!(workload.stop(), promotion);
     let (rows, writes_at_ms) = promotion?;
-    Ok(RegionVerdict::new(
+    Ok(RegionLossVerdict::new(
         &history,
         &rows,
         writes_at_ms - lost_at_ms,
@@ -180,19 +180,19 @@ pub async fn run_lost_region(
 
 #[cfg(test)]
 mod tests {
-    use quorate_oracle::ledger::Attempt;
+    use quorate_oracle::durability::WriteAttempt;
 
     use super::*;
 
     #[test]
     fn a_replica_may_lack_only_the_last_writes() {
-        let write = |n| Attempt {
+        let write = |n| WriteAttempt {
             id: WriteId(n),
             start_us: n * 10_000,
             end_us: n * 10_000 + 2_000,
-            outcome: Outcome::Acknowledged,
+            outcome: WriteOutcome::Acknowledged,
         };
-        let history = History {
+        let history = WriteHistory {
             attempts: (1..=3).map(write).collect(),
         };
         for (rows, expected) in [
@@ -203,7 +203,7 @@ mod tests {
             (&[], (22, EXIT_BROKEN)),
         ] {
             let rows: Vec<WriteId> = rows.iter().copied().map(WriteId).collect();
-            let verdict = RegionVerdict::new(&history, &rows, 0);
+            let verdict = RegionLossVerdict::new(&history, &rows, 0);
             assert_eq!(
                 (verdict.lost_ms, verdict.exit_status()),
                 expected,

@@ -10,8 +10,8 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::region::Boxed;
-use crate::workload::{Ledger, Readable, Reader, Session, WriteEnd};
+use crate::region::BoxedFuture;
+use crate::workload::{ReadSession, ReadableLedger, WriteLedger, WriteResult, WriteSession};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -51,12 +51,12 @@ impl MemcachedLedger {
     }
 }
 
-impl Ledger for MemcachedLedger {
-    fn connect(&self) -> Boxed<'_, anyhow::Result<Box<dyn Session>>> {
-        Box::pin(async move { Ok(Box::new(self.open().await?) as Box<dyn Session>) })
+impl WriteLedger for MemcachedLedger {
+    fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
+        Box::pin(async move { Ok(Box::new(self.open().await?) as Box<dyn WriteSession>) })
     }
 
-    fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
+    fn read_back(&self) -> BoxedFuture<'_, anyhow::Result<Vec<WriteId>>> {
         Box::pin(async move {
             let mut session = self.open().await?;
             let mut rows = Vec::new();
@@ -71,9 +71,9 @@ impl Ledger for MemcachedLedger {
     }
 }
 
-impl Readable for MemcachedLedger {
-    fn reader(&self) -> Boxed<'_, anyhow::Result<Box<dyn Reader>>> {
-        Box::pin(async move { Ok(Box::new(self.open().await?) as Box<dyn Reader>) })
+impl ReadableLedger for MemcachedLedger {
+    fn reader(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn ReadSession>>> {
+        Box::pin(async move { Ok(Box::new(self.open().await?) as Box<dyn ReadSession>) })
     }
 }
 
@@ -104,14 +104,14 @@ impl MemcachedSession {
     }
 }
 
-impl Session for MemcachedSession {
-    fn write(&mut self, id: WriteId) -> Boxed<'_, WriteEnd> {
-        Box::pin(async move { WriteEnd::of_one_step(self.set(id).await) })
+impl WriteSession for MemcachedSession {
+    fn write(&mut self, id: WriteId) -> BoxedFuture<'_, WriteResult> {
+        Box::pin(async move { WriteResult::of_one_step(self.set(id).await) })
     }
 }
 
-impl Reader for MemcachedSession {
-    fn has(&mut self, id: WriteId) -> Boxed<'_, anyhow::Result<bool>> {
+impl ReadSession for MemcachedSession {
+    fn has(&mut self, id: WriteId) -> BoxedFuture<'_, anyhow::Result<bool>> {
         Box::pin(async move {
             let run = self.ledger.run;
             match self.send(format!("get {run}:{id}\r\n")).await? {

@@ -1,6 +1,6 @@
 //! The Multi-AZ drill: clients write, the primary's zone is lost, and every acknowledged commit must be there.
 
-mod story;
+mod timeline;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_oracle::WriteId;
-use quorate_oracle::ledger::check_ledger;
+use quorate_oracle::durability::check_ledger;
 use tokio::time::Instant;
 
 use crate::fault::{Fault, FaultTarget};
@@ -17,8 +17,8 @@ use crate::postgres::PostgresLedger;
 use crate::region::{DrillInstance, DrillRegion, InstanceState};
 use crate::target::DrillEngine;
 use crate::verdict::{DrillVerdict, FaultTimes};
-use crate::workload::{Ledger, Workload, WorkloadConfig};
-use story::Story;
+use crate::workload::{Workload, WorkloadConfig, WriteLedger};
+use timeline::DrillTimeline;
 
 /// Interval for polling the instance.
 const POLL_EVERY: Duration = Duration::from_millis(200);
@@ -80,7 +80,7 @@ pub async fn run_multi_az(
             .await
             .context("before the fault")?;
         let target = instance.target.clone();
-        let ledger: Arc<dyn Ledger> = match instance.engine {
+        let ledger: Arc<dyn WriteLedger> = match instance.engine {
             DrillEngine::Postgres => Arc::new(PostgresLedger::prepare(target).await?),
             DrillEngine::Mysql | DrillEngine::Mariadb => {
                 Arc::new(MysqlLedger::prepare(target).await?)
@@ -100,14 +100,14 @@ async fn drill_on(
     region: &dyn DrillRegion,
     faults: &dyn FaultTarget,
     instance: &DrillInstance,
-    ledger: Arc<dyn Ledger>,
+    ledger: Arc<dyn WriteLedger>,
     drill: &MultiAzDrill,
     on_progress: &(dyn Fn(u64, &str) + Send + Sync),
 ) -> anyhow::Result<DrillVerdict> {
     let id = instance.id.as_str();
     let since = UnixMillis::now();
     let workload = Workload::start(&ledger, drill.workload);
-    let mut story = Story::new(on_progress);
+    let mut story = DrillTimeline::new(on_progress);
     story.note(
         &workload,
         &format!("{} clients write", drill.workload.clients),
@@ -172,7 +172,7 @@ async fn inject(
     zone: &ZoneName,
     id: &str,
     workload: &Workload,
-    story: &mut Story<'_>,
+    story: &mut DrillTimeline<'_>,
 ) -> anyhow::Result<FaultTimes> {
     let begun_us = workload.now_us();
     faults
@@ -198,7 +198,7 @@ async fn await_writes(
     drill: &MultiAzDrill,
     fault_times: FaultTimes,
     workload: &Workload,
-    story: &mut Story<'_>,
+    story: &mut DrillTimeline<'_>,
 ) -> bool {
     let watch = async {
         loop {
@@ -226,7 +226,7 @@ async fn await_steady(
     region: &dyn DrillRegion,
     id: &str,
     within: Duration,
-    mut reported: Option<(&Workload, &mut Story<'_>)>,
+    mut reported: Option<(&Workload, &mut DrillTimeline<'_>)>,
 ) -> anyhow::Result<InstanceState> {
     let deadline = Instant::now() + within;
     let mut last;
@@ -251,7 +251,7 @@ async fn await_steady(
     }
 }
 
-pub(crate) async fn read_back(ledger: &dyn Ledger) -> anyhow::Result<Vec<WriteId>> {
+pub(crate) async fn read_back(ledger: &dyn WriteLedger) -> anyhow::Result<Vec<WriteId>> {
     let deadline = Instant::now() + READ_WITHIN;
     loop {
         match ledger.read_back().await {

@@ -9,9 +9,9 @@ use mysql_async::prelude::Queryable as _;
 use mysql_async::{Conn, Opts, OptsBuilder};
 use quorate_oracle::WriteId;
 
-use crate::region::Boxed;
+use crate::region::BoxedFuture;
 use crate::target::DatabaseTarget;
-use crate::workload::{Ledger, Session, WriteEnd};
+use crate::workload::{WriteLedger, WriteResult, WriteSession};
 
 /// Timeout for connecting to the database.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -70,18 +70,18 @@ async fn connect(target: &DatabaseTarget) -> anyhow::Result<Conn> {
     Ok(connected.await.context("no connection in time")??)
 }
 
-impl Ledger for MysqlLedger {
-    fn connect(&self) -> Boxed<'_, anyhow::Result<Box<dyn Session>>> {
+impl WriteLedger for MysqlLedger {
+    fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
         Box::pin(async move {
             let session = MysqlSession {
                 connection: connect(&self.target).await?,
                 run: self.run,
             };
-            Ok(Box::new(session) as Box<dyn Session>)
+            Ok(Box::new(session) as Box<dyn WriteSession>)
         })
     }
 
-    fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
+    fn read_back(&self) -> BoxedFuture<'_, anyhow::Result<Vec<WriteId>>> {
         Box::pin(async move {
             let mut connection = connect(&self.target).await?;
             let select = format!("SELECT id FROM quorate_ledger WHERE run = {}", self.run);
@@ -111,19 +111,19 @@ impl MysqlSession {
     }
 }
 
-impl Session for MysqlSession {
-    fn write(&mut self, id: WriteId) -> Boxed<'_, WriteEnd> {
+impl WriteSession for MysqlSession {
+    fn write(&mut self, id: WriteId) -> BoxedFuture<'_, WriteResult> {
         Box::pin(async move {
             let inserted = tokio::time::timeout(WRITE_TIMEOUT, self.insert(id)).await;
-            if let Some(end) = WriteEnd::before_commit(inserted) {
+            if let Some(end) = WriteResult::before_commit(inserted) {
                 return end;
             }
             let commit = self.connection.query_drop("COMMIT");
             match tokio::time::timeout(WRITE_TIMEOUT, commit).await {
-                Ok(Ok(())) => WriteEnd::acknowledged(),
+                Ok(Ok(())) => WriteResult::acknowledged(),
                 // The outcome is unknown: a server that is shutting down returns an error even if it has logged the commit.
-                Ok(Err(error)) => WriteEnd::unknown(error.to_string()),
-                Err(_) => WriteEnd::unknown(String::from("no answer to the commit in time")),
+                Ok(Err(error)) => WriteResult::unknown(error.to_string()),
+                Err(_) => WriteResult::unknown(String::from("no answer to the commit in time")),
             }
         })
     }

@@ -13,9 +13,9 @@ use tokio_postgres::error::{Severity, SqlState};
 use tokio_postgres::{Client, Config, Statement};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use crate::region::Boxed;
+use crate::region::BoxedFuture;
 use crate::target::DatabaseTarget;
-use crate::workload::{Ledger, Readable, Reader, Session, WriteEnd};
+use crate::workload::{ReadSession, ReadableLedger, WriteLedger, WriteResult, WriteSession};
 
 /// Longest time until a connection is there, TLS and authentication included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -132,15 +132,15 @@ impl PostgresLedger {
     }
 }
 
-impl Readable for PostgresLedger {
-    fn reader(&self) -> Boxed<'_, anyhow::Result<Box<dyn Reader>>> {
+impl ReadableLedger for PostgresLedger {
+    fn reader(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn ReadSession>>> {
         Box::pin(async move {
             let client = self.reads.connect().await?;
             let find = tokio::time::timeout(CONNECT_TIMEOUT, client.prepare(FIND))
                 .await
                 .context("no prepared statement in time")??;
             let run = self.run;
-            Ok(Box::new(PostgresReader { client, find, run }) as Box<dyn Reader>)
+            Ok(Box::new(PostgresReader { client, find, run }) as Box<dyn ReadSession>)
         })
     }
 }
@@ -151,8 +151,8 @@ struct PostgresReader {
     run: i64,
 }
 
-impl Reader for PostgresReader {
-    fn has(&mut self, id: WriteId) -> Boxed<'_, anyhow::Result<bool>> {
+impl ReadSession for PostgresReader {
+    fn has(&mut self, id: WriteId) -> BoxedFuture<'_, anyhow::Result<bool>> {
         Box::pin(async move {
             let id = i64::try_from(id.0)?;
             let rows = tokio::time::timeout(
@@ -166,8 +166,8 @@ impl Reader for PostgresReader {
     }
 }
 
-impl Ledger for PostgresLedger {
-    fn connect(&self) -> Boxed<'_, anyhow::Result<Box<dyn Session>>> {
+impl WriteLedger for PostgresLedger {
+    fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
         Box::pin(async move {
             let client = self.target.connect().await?;
             let insert = tokio::time::timeout(CONNECT_TIMEOUT, client.prepare(INSERT))
@@ -178,11 +178,11 @@ impl Ledger for PostgresLedger {
                 insert,
                 run: self.run,
             };
-            Ok(Box::new(session) as Box<dyn Session>)
+            Ok(Box::new(session) as Box<dyn WriteSession>)
         })
     }
 
-    fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
+    fn read_back(&self) -> BoxedFuture<'_, anyhow::Result<Vec<WriteId>>> {
         Box::pin(async move {
             let client = self.reads.connect().await?;
             let rows = tokio::time::timeout(READ_TIMEOUT, client.query(SELECT, &[&self.run]))
@@ -213,18 +213,18 @@ impl PostgresSession {
     }
 }
 
-impl Session for PostgresSession {
-    fn write(&mut self, id: WriteId) -> Boxed<'_, WriteEnd> {
+impl WriteSession for PostgresSession {
+    fn write(&mut self, id: WriteId) -> BoxedFuture<'_, WriteResult> {
         Box::pin(async move {
             let inserted = tokio::time::timeout(WRITE_TIMEOUT, self.insert(id)).await;
-            if let Some(end) = WriteEnd::before_commit(inserted) {
+            if let Some(end) = WriteResult::before_commit(inserted) {
                 return end;
             }
             match tokio::time::timeout(WRITE_TIMEOUT, self.client.batch_execute("COMMIT")).await {
-                Ok(Ok(())) => WriteEnd::acknowledged(),
-                Ok(Err(error)) if rolled_back(&error) => WriteEnd::failed(error.to_string()),
-                Ok(Err(error)) => WriteEnd::unknown(error.to_string()),
-                Err(_) => WriteEnd::unknown(String::from("no answer to the commit in time")),
+                Ok(Ok(())) => WriteResult::acknowledged(),
+                Ok(Err(error)) if rolled_back(&error) => WriteResult::failed(error.to_string()),
+                Ok(Err(error)) => WriteResult::unknown(error.to_string()),
+                Err(_) => WriteResult::unknown(String::from("no answer to the commit in time")),
             }
         })
     }

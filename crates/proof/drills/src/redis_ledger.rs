@@ -10,8 +10,8 @@ use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, Client, cmd};
 use tokio::time::timeout;
 
-use crate::region::Boxed;
-use crate::workload::{Ledger, Readable, Reader, Session, WriteEnd};
+use crate::region::BoxedFuture;
+use crate::workload::{ReadSession, ReadableLedger, WriteLedger, WriteResult, WriteSession};
 
 /// A short connect timeout. Connections to a dead shard hang at its endpoint, so the client gives up and looks up the key's owner
 /// again.
@@ -100,12 +100,14 @@ async fn moved_to(
     }
 }
 
-impl Ledger for RedisLedger {
-    fn connect(&self) -> Boxed<'_, anyhow::Result<Box<dyn Session>>> {
-        Box::pin(async move { Ok(Box::new(self.open(self.writes).await?) as Box<dyn Session>) })
+impl WriteLedger for RedisLedger {
+    fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
+        Box::pin(
+            async move { Ok(Box::new(self.open(self.writes).await?) as Box<dyn WriteSession>) },
+        )
     }
 
-    fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
+    fn read_back(&self) -> BoxedFuture<'_, anyhow::Result<Vec<WriteId>>> {
         Box::pin(async move {
             let mut connection = self.open(self.writes).await?.connection;
             let mut all = cmd("HGETALL");
@@ -117,9 +119,9 @@ impl Ledger for RedisLedger {
     }
 }
 
-impl Readable for RedisLedger {
-    fn reader(&self) -> Boxed<'_, anyhow::Result<Box<dyn Reader>>> {
-        Box::pin(async move { Ok(Box::new(self.open(self.reads).await?) as Box<dyn Reader>) })
+impl ReadableLedger for RedisLedger {
+    fn reader(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn ReadSession>>> {
+        Box::pin(async move { Ok(Box::new(self.open(self.reads).await?) as Box<dyn ReadSession>) })
     }
 }
 
@@ -144,14 +146,14 @@ impl RedisSession {
     }
 }
 
-impl Session for RedisSession {
-    fn write(&mut self, id: WriteId) -> Boxed<'_, WriteEnd> {
-        Box::pin(async move { WriteEnd::of_one_step(self.add(id).await) })
+impl WriteSession for RedisSession {
+    fn write(&mut self, id: WriteId) -> BoxedFuture<'_, WriteResult> {
+        Box::pin(async move { WriteResult::of_one_step(self.add(id).await) })
     }
 }
 
-impl Reader for RedisSession {
-    fn has(&mut self, id: WriteId) -> Boxed<'_, anyhow::Result<bool>> {
+impl ReadSession for RedisSession {
+    fn has(&mut self, id: WriteId) -> BoxedFuture<'_, anyhow::Result<bool>> {
         Box::pin(async move {
             let mut exists = cmd("HEXISTS");
             exists.arg(&self.key).arg(id.0);

@@ -4,7 +4,7 @@ use quorate_base::{UnixMillis, ZoneName};
 
 use crate::target::{DatabaseTarget, DrillEngine};
 
-pub use quorate_base::Boxed;
+pub use quorate_base::BoxedFuture;
 
 /// The DB instance that a drill runs against.
 #[derive(Debug, Clone)]
@@ -55,18 +55,18 @@ pub struct DrillEvent {
 pub trait DrillRegion: Send + Sync {
     /// Creates a Multi-AZ instance or reuses an existing one, and returns its connection settings. Need not wait until it is
     /// available.
-    fn instance(&self) -> Boxed<'_, anyhow::Result<DrillInstance>>;
+    fn instance(&self) -> BoxedFuture<'_, anyhow::Result<DrillInstance>>;
 
     /// The instance's current state.
-    fn state<'a>(&'a self, id: &'a str) -> Boxed<'a, anyhow::Result<InstanceState>>;
+    fn state<'a>(&'a self, id: &'a str) -> BoxedFuture<'a, anyhow::Result<InstanceState>>;
 
     /// The instance's events since the time `since`, oldest first.
     fn events<'a>(
         &'a self,
         id: &'a str,
         since: UnixMillis,
-    ) -> Boxed<'a, anyhow::Result<Vec<DrillEvent>>>;
+    ) -> BoxedFuture<'a, anyhow::Result<Vec<DrillEvent>>>;
 
     /// Deletes the DB instance that `instance` created. Does nothing if that method reused an existing one.
-    fn clean_up<'a>(&'a self, id: &'a str) -> Boxed<'a, anyhow::Result<()>>;
+    fn clean_up<'a>(&'a self, id: &'a str) -> BoxedFuture<'a, anyhow::Result<()>>;
 }

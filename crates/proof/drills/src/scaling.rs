@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use quorate_oracle::WriteId;
 
-use crate::dynamodb::{DrillTable, Reply};
+use crate::dynamodb::{CallOutcome, DrillTable};
 use crate::fault::{Fault, FaultTarget};
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT};
 
@@ -21,7 +21,7 @@ const KILL_AT_S: usize = 14;
 /// The writes and the provisioned capacity in one second of the auto scaling drill. Auto scaling is sped up to treat a second as a
 /// minute.
 #[derive(Debug, Serialize)]
-struct Second {
+struct ScalingSample {
     writes: usize,
     capacity: usize,
 }
@@ -29,7 +29,7 @@ struct Second {
 /// The outcome of the DynamoDB auto scaling drill.
 #[derive(Debug, Serialize)]
 pub struct ScalingVerdict {
-    seconds: Vec<Second>,
+    seconds: Vec<ScalingSample>,
     acknowledged: usize,
     lost: usize,
     /// Whether the table's provisioned capacity rose above the highest load, and later fell below it again.
@@ -63,7 +63,7 @@ pub async fn run_scaling(
             let id = WriteId(ms + u64::from(client));
             writes.spawn(async move {
                 tokio::time::sleep(Duration::from_secs(1) * (client + 1) / rate).await;
-                (table.append(client, id).await == Reply::Done).then_some(id)
+                (table.append(client, id).await == CallOutcome::Done).then_some(id)
             });
         }
         if second == KILL_AT_S {
@@ -90,7 +90,7 @@ pub async fn run_scaling(
                 String::from_iter((1..=capacity.max(done.len())).map(column))
             ),
         );
-        seconds.push(Second {
+        seconds.push(ScalingSample {
             writes: done.len(),
             capacity,
         });

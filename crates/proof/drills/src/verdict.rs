@@ -6,8 +6,8 @@
 
 use std::fmt;
 
-use quorate_oracle::gaps::{first_acknowledged_after, longest_gap};
-use quorate_oracle::ledger::{History, LedgerVerdict};
+use quorate_oracle::durability::{DurabilityVerdict, WriteHistory};
+use quorate_oracle::write_outages::{first_acknowledged_after, longest_gap};
 use serde::{Deserialize, Serialize};
 
 use crate::fault::Fault;
@@ -62,7 +62,7 @@ pub struct DrillVerdict {
     /// The drill's events, in order.
     pub timeline: Vec<(u64, String)>,
     /// The detailed result of the check for lost and duplicated writes.
-    pub ledger: LedgerVerdict,
+    pub ledger: DurabilityVerdict,
 }
 
 impl DrillVerdict {
@@ -71,8 +71,8 @@ impl DrillVerdict {
     pub(crate) fn new(
         instance: &str,
         drill: &MultiAzDrill,
-        history: &History,
-        ledger: LedgerVerdict,
+        history: &WriteHistory,
+        ledger: DurabilityVerdict,
         fault_times: FaultTimes,
         timeline: Vec<(u64, String)>,
     ) -> DrillVerdict {
@@ -181,18 +181,18 @@ pub(crate) fn seconds(ms: u64) -> String {
 #[cfg(test)]
 mod tests {
     use quorate_oracle::WriteId;
-    use quorate_oracle::ledger::{Attempt, Outcome, check_ledger};
+    use quorate_oracle::durability::{WriteAttempt, WriteOutcome, check_ledger};
 
     use super::*;
 
     fn verdict(rows: &[u64], ends_ms: &[u64]) -> DrillVerdict {
-        let attempt = |(n, end): (usize, &u64)| Attempt {
+        let attempt = |(n, end): (usize, &u64)| WriteAttempt {
             id: WriteId(n as u64),
             start_us: end * 1_000 - 900,
             end_us: end * 1_000,
-            outcome: Outcome::Acknowledged,
+            outcome: WriteOutcome::Acknowledged,
         };
-        let history = History {
+        let history = WriteHistory {
             attempts: ends_ms.iter().enumerate().map(attempt).collect(),
         };
         let rows: Vec<WriteId> = rows.iter().copied().map(WriteId).collect();

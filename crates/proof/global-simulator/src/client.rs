@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use quorate_dynamo_global::{self as protocol, Leader, ReplicationError, Written};
+use quorate_dynamo_global::{
+    self as protocol, LeaderReplica, ReplicationError, StrongWriteOutcome,
+};
 use quorate_dynamo_lang::{AttributeValue, Item};
 use quorate_dynamo_store::{ItemKey, WriteOp};
-use quorate_oracle::convergence::Write;
-use quorate_oracle::linearizability::{Action, Answer, Operation};
+use quorate_oracle::convergence::RegionWrite;
+use quorate_oracle::linearizability::{RegisterOperation, RegisterRequest, RegisterResponse};
 
-use crate::seat::Seat;
-use crate::world::{Flaw, Mode, World};
+use crate::partition_leader::PartitionLeader;
+use crate::simulation::{ConsistencyMode, InjectedBug, Simulation};
 
 pub(crate) const KEY: &str = "k";
 const VALUE: &str = "v";
@@ -32,14 +34,14 @@ pub(crate) fn entry_of(item: &Item) -> (String, u64) {
     )
 }
 
-struct Request {
-    seat: Seat,
+struct ClientRequest {
+    seat: PartitionLeader,
     name: String,
     item: Item,
     key: ItemKey,
 }
 
-pub(crate) async fn work(world: Arc<World>, mode: Mode, client: u32) {
+pub(crate) async fn work(world: Arc<Simulation>, mode: ConsistencyMode, client: u32) {
     while !world.state().is_calm {
         world.pause(400).await;
         let serving: Vec<_> = world
@@ -58,18 +60,21 @@ pub(crate) async fn work(world: Arc<World>, mode: Mode, client: u32) {
             .partition()
             .key(&item)
             .expect("the key fits");
-        let request = Request {
+        let request = ClientRequest {
             seat: replica.seat_at(key.position()),
             name,
             item,
             key,
         };
         let (action, answer) = match (world.below(5) < 2, mode) {
-            (true, Mode::Strong) => (
-                Action::Read,
-                request.read().await.map_or(Answer::Failed, Answer::Found),
+            (true, ConsistencyMode::Strong) => (
+                RegisterRequest::Read,
+                request
+                    .read()
+                    .await
+                    .map_or(RegisterResponse::Failed, RegisterResponse::Found),
             ),
-            (true, Mode::Eventual) => {
+            (true, ConsistencyMode::Eventual) => {
                 request.write(None).await;
                 continue;
             }
@@ -78,15 +83,16 @@ pub(crate) async fn work(world: Arc<World>, mode: Mode, client: u32) {
                 match request.write(Some(value)).await {
                     // Record the put as a compare-and-set, so that the linearizability checker also verifies the old value that the
                     // put returned.
-                    (Answer::Done, expected) => {
-                        (Action::CompareAndSet { expected, value }, Answer::Done)
-                    }
-                    (other, _) => (Action::Put(value), other),
+                    (RegisterResponse::Done, expected) => (
+                        RegisterRequest::CompareAndSet { expected, value },
+                        RegisterResponse::Done,
+                    ),
+                    (other, _) => (RegisterRequest::Put(value), other),
                 }
             }
         };
-        if mode == Mode::Strong {
-            world.state().operations.push(Operation {
+        if mode == ConsistencyMode::Strong {
+            world.state().operations.push(RegisterOperation {
                 key: request.name,
                 client,
                 start_us,
@@ -98,11 +104,11 @@ pub(crate) async fn work(world: Arc<World>, mode: Mode, client: u32) {
     }
 }
 
-impl Request {
+impl ClientRequest {
     async fn read(&self) -> Result<Option<u64>, ReplicationError> {
         let world = &self.seat.replica.world;
         let partition = self.seat.partition();
-        if partition.is_strong() && world.flaw != Some(Flaw::ReadAtHome) {
+        if partition.is_strong() && world.flaw != Some(InjectedBug::ReadAtHome) {
             let is_scan = world.below(8) == 0;
             protocol::catch_up(
                 &self.seat,
@@ -119,7 +125,7 @@ impl Request {
     }
 
     /// Puts a value, or deletes the item. Returns the response, and the value that the write replaced.
-    async fn write(&self, value: Option<u64>) -> (Answer, Option<u64>) {
+    async fn write(&self, value: Option<u64>) -> (RegisterResponse, Option<u64>) {
         let world = &self.seat.replica.world;
         let member = self.seat.replica.id;
         let start_us = world.elapsed_us();
@@ -137,15 +143,19 @@ impl Request {
         };
         let is_strong = self.seat.partition().is_strong();
         let (answer, replaced) = match self.carry_out(&op).await {
-            Ok(Written::Done(answer)) => (Answer::Done, answer.old.map(|old| entry_of(&old).1)),
-            Err(ReplicationError::Unknown(_)) => (Answer::Unknown, None),
+            Ok(StrongWriteOutcome::Done(answer)) => (
+                RegisterResponse::Done,
+                answer.old.map(|old| entry_of(&old).1),
+            ),
+            Err(ReplicationError::Unknown(_)) => (RegisterResponse::Unknown, None),
             refused => {
-                world.state().conflicts += usize::from(matches!(refused, Ok(Written::Conflict)));
-                return (Answer::Failed, None);
+                world.state().conflicts +=
+                    usize::from(matches!(refused, Ok(StrongWriteOutcome::Conflict)));
+                return (RegisterResponse::Failed, None);
             }
         };
-        let end_us = (answer == Answer::Done).then(|| world.elapsed_us());
-        let write = Write {
+        let end_us = (answer == RegisterResponse::Done).then(|| world.elapsed_us());
+        let write = RegionWrite {
             key: self.name.clone(),
             region: member.0.to_string(),
             value,
@@ -160,7 +170,7 @@ impl Request {
         (answer, replaced)
     }
 
-    async fn carry_out(&self, op: &WriteOp) -> Result<Written, ReplicationError> {
+    async fn carry_out(&self, op: &WriteOp) -> Result<StrongWriteOutcome, ReplicationError> {
         let seat = &self.seat;
         if seat.partition().is_strong() {
             return protocol::write(seat, &self.key, op).await;
@@ -172,6 +182,6 @@ impl Request {
         {
             return Err(ReplicationError::unavailable("the log has refused it"));
         }
-        Ok(Written::Done(Box::new(evaluated.answer)))
+        Ok(StrongWriteOutcome::Done(Box::new(evaluated.answer)))
     }
 }

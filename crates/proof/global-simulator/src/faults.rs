@@ -4,16 +4,18 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use quorate_base::RegionName;
-use quorate_dynamo_global::{Group, Leader, Member, MemberState, Members};
-use quorate_dynamo_store::{Effect, MemberId, Outcome, PartitionId};
+use quorate_dynamo_global::{
+    LeaderReplica, RegionalReplica, RegionalReplicas, ReplicaLifecycle, TableMembership,
+};
+use quorate_dynamo_store::{ApplyOutcome, PartitionEffect, PartitionId, RegionalReplicaId};
 
-use crate::replica::Replica;
-use crate::world::{Mode, World};
+use crate::replica::RegionReplica;
+use crate::simulation::{ConsistencyMode, Simulation};
 
 const FAULT_MS_MAX: u64 = 3_000;
 
 /// Injects one random fault, and heals it afterwards.
-pub(crate) async fn strike(world: Arc<World>) {
+pub(crate) async fn inject_fault(world: Arc<Simulation>) {
     let all: Vec<_> = world
         .state()
         .replicas
@@ -44,13 +46,13 @@ pub(crate) async fn strike(world: Arc<World>) {
         4 => {
             let range = seat.partition().spec().range;
             let right = PartitionId(world.number());
-            let split = Effect::Split {
+            let split = PartitionEffect::Split {
                 at: range.first.midpoint(range.last),
                 right,
                 right_items: 0,
                 right_bytes: 0,
             };
-            assert_eq!(seat.apply(&split.encode()), Outcome::Applied);
+            assert_eq!(seat.apply(&split.encode()), ApplyOutcome::Applied);
             one.host(
                 world
                     .store
@@ -62,7 +64,7 @@ pub(crate) async fn strike(world: Arc<World>) {
         _ => {
             seat.log.term.fetch_add(1, Ordering::Relaxed);
             // Occasionally rebuild the partition's next leader from a snapshot. It is kept rare because it costs real fsyncs.
-            if world.mishap(20) {
+            if world.should_inject_fault(20) {
                 let mut bytes = Vec::new();
                 let mark = seat
                     .partition()
@@ -76,31 +78,32 @@ pub(crate) async fn strike(world: Arc<World>) {
     }
 }
 
-fn member(state: MemberState) -> Member {
+fn member(state: ReplicaLifecycle) -> RegionalReplica {
     // Any region name will do: the protocol identifies replicas by member id.
-    Member::new(
+    RegionalReplica::new(
         "us-east-1".parse::<RegionName>().expect("it is a name"),
         state,
     )
 }
 
 /// Adds and removes the global table's replicas until the fault phase ends. Returns a replica that remains a member.
-pub(crate) async fn rearrange(
-    world: Arc<World>,
-    mut home: Arc<Replica>,
-    mode: Mode,
-) -> Arc<Replica> {
+pub(crate) async fn churn_replicas(
+    world: Arc<Simulation>,
+    mut home: Arc<RegionReplica>,
+    mode: ConsistencyMode,
+) -> Arc<RegionReplica> {
     world.pause(2_000).await;
-    let members = Members::from([(home.id, member(MemberState::Active))]);
-    let mut first = Group {
+    let members = RegionalReplicas::from([(home.id, member(ReplicaLifecycle::Active))]);
+    let mut first = TableMembership {
         own: home.id,
-        is_strong: mode == Mode::Strong,
+        is_strong: mode == ConsistencyMode::Strong,
         members,
     };
     for _ in 0..if first.is_strong { 2 } else { 1 } {
-        first
-            .members
-            .insert(MemberId(world.number()), member(MemberState::Creating));
+        first.members.insert(
+            RegionalReplicaId(world.number()),
+            member(ReplicaLifecycle::Creating),
+        );
     }
     home.set_group(Some(first));
     let every_ms = world.pick(&[4_000, 20_000]);
@@ -116,27 +119,27 @@ pub(crate) async fn rearrange(
         let peer = world.pick(&peers);
         match (mode, peers.len(), world.below(12)) {
             (_, _, 0) => peers.iter().for_each(|peer| group.delete(*peer)),
-            (Mode::Eventual, 1, 1..=6) => drop(
-                group
-                    .members
-                    .insert(MemberId(world.number()), member(MemberState::Creating)),
-            ),
-            (Mode::Eventual, 2, 1..=3) => group.delete(peer),
-            (Mode::Eventual, 2, 4..=6) => {
+            (ConsistencyMode::Eventual, 1, 1..=6) => drop(group.members.insert(
+                RegionalReplicaId(world.number()),
+                member(ReplicaLifecycle::Creating),
+            )),
+            (ConsistencyMode::Eventual, 2, 1..=3) => group.delete(peer),
+            (ConsistencyMode::Eventual, 2, 4..=6) => {
                 world.state().given_up.insert(peer);
-                group.advance(peer, MemberState::Gone);
+                group.advance(peer, ReplicaLifecycle::Gone);
             }
-            (Mode::Eventual, 2, 7) => {
+            (ConsistencyMode::Eventual, 2, 7) => {
                 // One replica leaves but keeps its table, while another joins at the same time.
                 world.state().given_up.insert(peer);
-                group.advance(peer, MemberState::Leaving);
-                group
-                    .members
-                    .insert(MemberId(world.number()), member(MemberState::Creating));
+                group.advance(peer, ReplicaLifecycle::Leaving);
+                group.members.insert(
+                    RegionalReplicaId(world.number()),
+                    member(ReplicaLifecycle::Creating),
+                );
             }
             _ => {
                 // A change of the global table's replicas may start in any region that has learned of the previous change.
-                let agrees = |other: &Arc<Replica>| {
+                let agrees = |other: &Arc<RegionReplica>| {
                     other
                         .record()
                         .group

@@ -5,11 +5,11 @@
 
 mod client;
 mod faults;
+mod partition_leader;
 mod replica;
 mod run;
-mod seat;
+mod simulation;
 mod streams;
-mod world;
 
-pub use run::{Report, run};
-pub use world::{Flaw, Mode};
+pub use run::{SimulationReport, run};
+pub use simulation::{ConsistencyMode, InjectedBug};

@@ -7,44 +7,50 @@ use std::sync::{Arc, Mutex, Weak};
 use tokio::sync::Notify;
 
 use quorate_dynamo_global::{
-    self as protocol, Ask, Envoy, Group, Heard, MemberState, Members, Progress, ProgressRequest,
-    ReplicationError, ReplicationProgress, Reply, Rounds, Table,
+    self as protocol, GossipIo, GossipPollResult, GossipState, PartitionRouter, ProgressRequest,
+    RegionalReplicas, ReplicaLifecycle, ReplicationError, ReplicationProgress, ReplicationRequest,
+    Reply, SendProgress, TableMembership,
 };
 use quorate_dynamo_lang::{KeySchema, ScalarType};
 use quorate_dynamo_store::{
-    HashRange, MemberId, Partition, PartitionId, PartitionKind, PartitionSpec, TableKey, Time,
+    HashRange, HybridTime, Partition, PartitionId, PartitionKind, PartitionSpec, RegionalReplicaId,
+    StoredTableId,
 };
 
 use crate::client::KEY;
-use crate::seat::{Log, Seat};
+use crate::partition_leader::{PartitionLeader, PartitionLog};
+use crate::simulation::{InjectedBug, Simulation, held};
 use crate::streams;
-use crate::world::{Flaw, World, held};
 
 #[derive(Clone)]
-pub(crate) struct Record {
+pub(crate) struct ReplicaRecord {
     revision: u64,
     /// The global table's membership; none while the table exists only in this region.
-    pub(crate) group: Option<Group>,
+    pub(crate) group: Option<TableMembership>,
     pub(crate) serves: bool,
 }
 
-pub(crate) struct Replica {
-    this: Weak<Replica>,
-    pub(crate) world: Arc<World>,
-    pub(crate) id: MemberId,
+pub(crate) struct RegionReplica {
+    this: Weak<RegionReplica>,
+    pub(crate) world: Arc<Simulation>,
+    pub(crate) id: RegionalReplicaId,
     pub(crate) ahead_ms: AtomicU64,
-    record: Mutex<Record>,
-    logs: Mutex<Vec<Arc<Log>>>,
+    record: Mutex<ReplicaRecord>,
+    logs: Mutex<Vec<Arc<PartitionLog>>>,
 }
 
-impl Replica {
-    pub(crate) fn start(world: &Arc<World>, id: MemberId, group: Option<Group>) -> Arc<Replica> {
-        let replica = Arc::new_cyclic(|this| Replica {
+impl RegionReplica {
+    pub(crate) fn start(
+        world: &Arc<Simulation>,
+        id: RegionalReplicaId,
+        group: Option<TableMembership>,
+    ) -> Arc<RegionReplica> {
+        let replica = Arc::new_cyclic(|this| RegionReplica {
             this: this.clone(),
             world: world.clone(),
             id,
             ahead_ms: AtomicU64::new(world.pick(&[0, world.skew_ms])),
-            record: Mutex::new(Record {
+            record: Mutex::new(ReplicaRecord {
                 revision: 1,
                 serves: group.is_none(),
                 group,
@@ -52,7 +58,7 @@ impl Replica {
             logs: Mutex::default(),
         });
         let spec = PartitionSpec {
-            table: TableKey(id.0),
+            table: StoredTableId(id.0),
             range: HashRange::ALL,
             schema: KeySchema::of((KEY, ScalarType::S), None),
             local_indexes: Vec::new(),
@@ -73,7 +79,7 @@ impl Replica {
     }
 
     pub(crate) fn host(self: &Arc<Self>, partition: Partition) {
-        let log = Arc::new(Log {
+        let log = Arc::new(PartitionLog {
             partition,
             term: AtomicU64::new(1),
             applied: Notify::new(),
@@ -88,22 +94,24 @@ impl Replica {
             while planner.exists() {
                 let word = planner.word();
                 planner.world.pause(500).await;
-                let _ = protocol::follow(&planner.seat(&planned), word.revision, &word.plan).await;
+                let _ =
+                    protocol::apply_plan(&planner.seat(&planned), word.revision, &word.plan).await;
             }
         });
         tokio::spawn(async move {
             while sender.exists() {
-                let _ = protocol::keep(&sender.seat(&log), &Progress::default()).await;
+                let _ = protocol::replicate_and_purge(&sender.seat(&log), &SendProgress::default())
+                    .await;
                 sender.world.pause(200).await;
             }
         });
     }
 
     async fn make_rounds(self: Arc<Self>) {
-        let mut rounds = Rounds::default();
+        let mut rounds = GossipState::default();
         while self.exists() {
             if rounds.next(&*self).await.is_err() && !self.is_up() {
-                rounds = Rounds::default();
+                rounds = GossipState::default();
             }
             self.world.pause(600).await;
         }
@@ -122,21 +130,22 @@ impl Replica {
         self.world.elapsed_us() / 1_000 + self.ahead_ms.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn record(&self) -> Record {
+    pub(crate) fn record(&self) -> ReplicaRecord {
         held(&self.record).clone()
     }
 
-    pub(crate) fn set_group(&self, group: Option<Group>) {
+    pub(crate) fn set_group(&self, group: Option<TableMembership>) {
         let mut record = held(&self.record);
-        if let Some(here) = group.as_ref().map(Group::here) {
-            record.serves = !here.deletes && (record.serves || here.state == MemberState::Active);
+        if let Some(here) = group.as_ref().map(TableMembership::here) {
+            record.serves =
+                !here.deletes && (record.serves || here.state == ReplicaLifecycle::Active);
         }
         record.revision += 1;
         record.group = group;
     }
 
     fn word(&self) -> ProgressRequest {
-        let Record {
+        let ReplicaRecord {
             revision, group, ..
         } = self.record();
         ProgressRequest {
@@ -146,19 +155,19 @@ impl Replica {
         }
     }
 
-    fn seat(&self, log: &Arc<Log>) -> Seat {
-        Seat {
+    fn seat(&self, log: &Arc<PartitionLog>) -> PartitionLeader {
+        PartitionLeader {
             replica: self.this.upgrade().expect("it is in use"),
             log: log.clone(),
             term: log.term.load(Ordering::Relaxed),
         }
     }
 
-    pub(crate) fn seats(&self) -> Vec<Seat> {
+    pub(crate) fn seats(&self) -> Vec<PartitionLeader> {
         held(&self.logs).iter().map(|log| self.seat(log)).collect()
     }
 
-    pub(crate) fn seat_at(&self, position: u64) -> Seat {
+    pub(crate) fn seat_at(&self, position: u64) -> PartitionLeader {
         self.seats()
             .into_iter()
             .find(|seat| seat.log.partition.spec().range.contains(position))
@@ -166,16 +175,16 @@ impl Replica {
     }
 }
 
-impl Table for Replica {
+impl PartitionRouter for RegionReplica {
     fn partition_at(&self, position: u64) -> Option<PartitionId> {
-        (!self.world.mishap(10)).then(|| self.seat_at(position).log.partition.id())
+        (!self.world.should_inject_fault(10)).then(|| self.seat_at(position).log.partition.id())
     }
 
     async fn answer_at(
         &self,
         position: u64,
-        from: MemberId,
-        ask: Ask,
+        from: RegionalReplicaId,
+        ask: ReplicationRequest,
     ) -> Result<Reply, ReplicationError> {
         protocol::answer(&self.seat_at(position), from, ask).await
     }
@@ -187,12 +196,12 @@ impl Table for Replica {
     ) -> Result<(ReplicationProgress, u64), ReplicationError> {
         let seat = self.seat_at(position);
         self.world.pause(10).await;
-        protocol::standing(&seat, position, word).await
+        protocol::partition_progress(&seat, position, word).await
     }
 }
 
-impl Envoy for Replica {
-    async fn merge(&self, members: &Members) -> Result<Group, ReplicationError> {
+impl GossipIo for RegionReplica {
+    async fn merge(&self, members: &RegionalReplicas) -> Result<TableMembership, ReplicationError> {
         self.world.pause(10).await;
         let mut group = self
             .record()
@@ -204,28 +213,35 @@ impl Envoy for Replica {
         Ok(group)
     }
 
-    async fn visit(&self, peer: MemberId, group: &Group) -> Result<Heard, ReplicationError> {
+    async fn visit(
+        &self,
+        peer: RegionalReplicaId,
+        group: &TableMembership,
+    ) -> Result<GossipPollResult, ReplicationError> {
         let world = self.world.clone();
-        let reported = Group {
+        let reported = TableMembership {
             own: peer,
             ..group.clone()
         };
         let work = move || async move {
             let create = || {
-                (reported.here().state == MemberState::Creating)
-                    .then(|| Replica::start(&world, peer, Some(reported.clone())))
+                (reported.here().state == ReplicaLifecycle::Creating)
+                    .then(|| RegionReplica::start(&world, peer, Some(reported.clone())))
             };
             let Some(there) = world
                 .replica(peer)
                 .or_else(create)
                 .filter(|there| there.record().group.is_some())
             else {
-                return Ok(Heard::Absent);
+                return Ok(GossipPollResult::Absent);
             };
             let known = there.merge(&reported.members).await?;
-            Ok(Heard::Present(
+            Ok(GossipPollResult::Present(
                 known.members,
-                there.settle(Time::default(), Time::default()).await.ok(),
+                there
+                    .settle(HybridTime::default(), HybridTime::default())
+                    .await
+                    .ok(),
             ))
         };
         self.world.call(self.id, peer, work).await
@@ -233,16 +249,17 @@ impl Envoy for Replica {
 
     async fn settle(
         &self,
-        clock: Time,
-        horizon: Time,
+        clock: HybridTime,
+        horizon: HybridTime,
     ) -> Result<ReplicationProgress, ReplicationError> {
-        let horizon =
-            if self.world.flaw == Some(Flaw::MarkDroppedEarly) && horizon > Time::default() {
-                clock.next()
-            } else {
-                horizon
-            };
-        protocol::table_standing(
+        let horizon = if self.world.flaw == Some(InjectedBug::MarkDroppedEarly)
+            && horizon > HybridTime::default()
+        {
+            clock.next()
+        } else {
+            horizon
+        };
+        protocol::table_progress(
             self,
             &ProgressRequest {
                 clock,
@@ -253,7 +270,7 @@ impl Envoy for Replica {
         .await
     }
 
-    async fn depart(&self, group: &Group) -> Result<(), ReplicationError> {
+    async fn depart(&self, group: &TableMembership) -> Result<(), ReplicationError> {
         if self.record().group.as_ref() == Some(group) {
             self.set_group(None);
         }

@@ -5,13 +5,18 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use quorate_dynamo_global::Leader;
-use quorate_dynamo_store::{IndexRef, Limits, MemberId, ScanPlan, Sharing, Store, Wanted};
-use quorate_oracle::convergence::{ConvergenceVerdict, Items, Write, check_convergence};
+use quorate_dynamo_global::LeaderReplica;
+use quorate_dynamo_store::{
+    GlobalReplicationState, IndexRef, PageReadOptions, PartitionStore, RegionalReplicaId, ScanPlan,
+    StoreLimits,
+};
+use quorate_oracle::convergence::{
+    ConvergenceVerdict, RegionItems, RegionWrite, check_convergence,
+};
 use quorate_oracle::linearizability::{LinearizabilityVerdict, check_linearizability};
 
-use crate::replica::Replica;
-use crate::world::{Flaw, Mode, World};
+use crate::replica::RegionReplica;
+use crate::simulation::{ConsistencyMode, InjectedBug, Simulation};
 use crate::{client, faults, streams};
 
 const FAULTS: usize = 30;
@@ -22,7 +27,7 @@ const CALM: Duration = Duration::from_secs(25);
 
 /// The result of simulating a global table with one random seed.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Report {
+pub struct SimulationReport {
     /// Whether all regions converged on the latest write of each key.
     pub convergence: ConvergenceVerdict,
     /// Whether the operation history of a strongly consistent table is linearizable.
@@ -37,7 +42,7 @@ pub struct Report {
     pub replicas: (usize, usize),
 }
 
-impl Report {
+impl SimulationReport {
     /// Whether all of the global table's guarantees held.
     #[must_use]
     pub fn is_kept(&self) -> bool {
@@ -50,14 +55,14 @@ impl Report {
 
 /// Simulates a global table with one random seed, optionally with an injected bug.
 #[must_use]
-pub fn run(seed: u64, mode: Mode, flaw: Option<Flaw>) -> Report {
+pub fn run(seed: u64, mode: ConsistencyMode, flaw: Option<InjectedBug>) -> SimulationReport {
     let folder = tempfile::tempdir().expect("there is a folder for temporary files");
-    let store = Store::open_with(
+    let store = PartitionStore::open_with(
         folder.path(),
         &quorate_cipher::Cipher::ephemeral(),
-        Limits {
+        StoreLimits {
             shared_page_items: 5,
-            ..Limits::default()
+            ..StoreLimits::default()
         },
     )
     .expect("the store opens");
@@ -67,15 +72,15 @@ pub fn run(seed: u64, mode: Mode, flaw: Option<Flaw>) -> Report {
         .build()
         .expect("a runtime starts");
     runtime.block_on(async {
-        let world = World::new(seed, store, flaw);
-        let first = Replica::start(&world, MemberId(world.number()), None);
-        let owner = tokio::spawn(faults::rearrange(world.clone(), first, mode));
+        let world = Simulation::new(seed, store, flaw);
+        let first = RegionReplica::start(&world, RegionalReplicaId(world.number()), None);
+        let owner = tokio::spawn(faults::churn_replicas(world.clone(), first, mode));
         let mut tasks: Vec<_> = (0..CLIENTS)
             .map(|number| tokio::spawn(client::work(world.clone(), mode, number)))
             .collect();
         for _ in 0..FAULTS {
             world.pause(1_600).await;
-            tasks.push(tokio::spawn(faults::strike(world.clone())));
+            tasks.push(tokio::spawn(faults::inject_fault(world.clone())));
         }
         world.state().is_calm = true;
         for task in tasks {
@@ -86,7 +91,7 @@ pub fn run(seed: u64, mode: Mode, flaw: Option<Flaw>) -> Report {
     })
 }
 
-fn verify(world: &World, home: &Arc<Replica>) -> Report {
+fn verify(world: &Simulation, home: &Arc<RegionReplica>) -> SimulationReport {
     // Take the state out, to break the reference cycle between the simulated world and its table replicas.
     let state = std::mem::take(&mut *world.state());
     let mut members = home
@@ -114,12 +119,12 @@ fn verify(world: &World, home: &Arc<Replica>) -> Report {
             regions.push(items_of(replica, &mut unfinished));
         }
     }
-    let counted = |(member, write): (MemberId, Write)| Write {
+    let counted = |(member, write): (RegionalReplicaId, RegionWrite)| RegionWrite {
         end_us: write.end_us.filter(|_| !state.given_up.contains(&member)),
         ..write
     };
-    let writes: Vec<Write> = state.writes.into_iter().map(counted).collect();
-    Report {
+    let writes: Vec<RegionWrite> = state.writes.into_iter().map(counted).collect();
+    SimulationReport {
         convergence: check_convergence(&writes, &regions, (world.skew_ms + 1) * 1_000),
         order: check_linearizability(&state.operations),
         streams,
@@ -129,8 +134,8 @@ fn verify(world: &World, home: &Arc<Replica>) -> Report {
     }
 }
 
-fn items_of(replica: &Replica, unfinished: &mut Vec<String>) -> Items {
-    let mut items = Items::new();
+fn items_of(replica: &RegionReplica, unfinished: &mut Vec<String>) -> RegionItems {
+    let mut items = RegionItems::new();
     for seat in replica.seats() {
         let partition = seat.partition();
         let range = partition.spec().range;
@@ -139,7 +144,7 @@ fn items_of(replica: &Replica, unfinished: &mut Vec<String>) -> Items {
             index: IndexRef::Table,
             range,
             start: None,
-            wanted: Wanted::default(),
+            wanted: PageReadOptions::default(),
         });
         items.extend(
             page.expect("the store works")
@@ -154,7 +159,7 @@ fn items_of(replica: &Replica, unfinished: &mut Vec<String>) -> Items {
             .len();
         // Ignore how far the tombstone purge lags behind its cutoff time (the horizon), which keeps advancing while any clock is
         // ahead.
-        let mut swept = Sharing::clone(&sharing);
+        let mut swept = GlobalReplicationState::clone(&sharing);
         swept.swept = swept.horizon;
         if left > 0 || swept.has_waste() || sharing.needed() < sharing.next {
             unfinished.push(format!("{left} marks and votes are left with {sharing:?}"));

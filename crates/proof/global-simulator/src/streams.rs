@@ -2,37 +2,39 @@
 
 use std::collections::BTreeMap;
 
-use quorate_dynamo_global::Leader;
-use quorate_dynamo_store::{Effect, Outcome, Tap, TapId, Taps};
-use quorate_oracle::convergence::Write;
+use quorate_dynamo_global::LeaderReplica;
+use quorate_dynamo_store::{
+    ApplyOutcome, ChangeConsumer, ChangeConsumerId, ChangeConsumers, PartitionEffect,
+};
+use quorate_oracle::convergence::RegionWrite;
 
 use crate::client::entry_of;
-use crate::replica::Replica;
-use crate::seat::Seat;
+use crate::partition_leader::PartitionLeader;
+use crate::replica::RegionReplica;
 
 /// The sequence of values of each key, according to one region's change stream.
-type Stream = BTreeMap<String, Vec<u64>>;
+type StreamValuesByKey = BTreeMap<String, Vec<u64>>;
 
 /// Enables the change stream on a table's first partition.
-pub(crate) fn open(seat: &Seat) {
-    let tap = Tap {
-        id: TapId(1),
+pub(crate) fn open(seat: &PartitionLeader) {
+    let tap = ChangeConsumer {
+        id: ChangeConsumerId(1),
         is_open: true,
         old_images: false,
         new_images: true,
     };
-    let taps = Taps {
+    let taps = ChangeConsumers {
         revision: 1,
         list: vec![tap],
     };
-    let effect = Effect::SetTaps { taps, clock_ms: 0 };
-    assert_eq!(seat.apply(&effect.encode()), Outcome::Applied);
+    let effect = PartitionEffect::SetTaps { taps, clock_ms: 0 };
+    assert_eq!(seat.apply(&effect.encode()), ApplyOutcome::Applied);
 }
 
 /// Reads a region's stream in the order of its partitions' creation. Keys only move to newer partitions, so parents come before
 /// children.
-fn read(replica: &Replica) -> Stream {
-    let mut stream = Stream::new();
+fn read(replica: &RegionReplica) -> StreamValuesByKey {
+    let mut stream = StreamValuesByKey::new();
     for seat in replica.seats() {
         let log = seat.partition().change_log();
         let first = log.shards.iter().map(|shard| shard.first).min();
@@ -49,9 +51,9 @@ fn read(replica: &Replica) -> Stream {
 }
 
 /// The acknowledged writes that a region's stream lacks, repeats or has out of order.
-pub(crate) fn check(replica: &Replica, agreed: &[Write]) -> Vec<String> {
+pub(crate) fn check(replica: &RegionReplica, agreed: &[RegionWrite]) -> Vec<String> {
     let stream = read(replica);
-    let is_wrong = |write: &&Write| {
+    let is_wrong = |write: &&RegionWrite| {
         let values = stream.get(&write.key).map_or(&[][..], Vec::as_slice);
         let places = (0..values.len()).filter(|at| Some(values[*at]) == write.value);
         let [place] = places.collect::<Vec<_>>()[..] else {
@@ -66,7 +68,7 @@ pub(crate) fn check(replica: &Replica, agreed: &[Write]) -> Vec<String> {
             .is_some_and(|value| before != Some(value))
     };
     let wrong = agreed.iter().filter(is_wrong);
-    let describe = |write: &Write| {
+    let describe = |write: &RegionWrite| {
         format!(
             "{:?} has {:?} for {write:?}",
             replica.id,

@@ -9,11 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 /// One region's items: a value for each key.
-pub type Items = BTreeMap<String, u64>;
+pub type RegionItems = BTreeMap<String, u64>;
 
 /// A write that was, or may have been, made. Times are microseconds on one monotonic clock.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Write {
+pub struct RegionWrite {
     /// The key.
     pub key: String,
     /// The region in which the write was made.
@@ -28,8 +28,8 @@ pub struct Write {
     pub end_us: Option<u64>,
 }
 
-impl Write {
-    fn surely_beats(&self, other: &Write, skew_us: u64) -> bool {
+impl RegionWrite {
+    fn surely_beats(&self, other: &RegionWrite, skew_us: u64) -> bool {
         let margin = if self.region == other.region {
             0
         } else {
@@ -68,10 +68,14 @@ impl ConvergenceVerdict {
 
 /// Checks the regions' final items against the writes. Every key starts absent.
 #[must_use]
-pub fn check_convergence(history: &[Write], regions: &[Items], skew_us: u64) -> ConvergenceVerdict {
-    let mut keys: BTreeMap<&String, Vec<&Write>> = regions
+pub fn check_convergence(
+    history: &[RegionWrite],
+    regions: &[RegionItems],
+    skew_us: u64,
+) -> ConvergenceVerdict {
+    let mut keys: BTreeMap<&String, Vec<&RegionWrite>> = regions
         .iter()
-        .flat_map(Items::keys)
+        .flat_map(RegionItems::keys)
         .map(|key| (key, Vec::new()))
         .collect();
     for write in history {
@@ -119,8 +123,8 @@ pub fn check_convergence(history: &[Write], regions: &[Items], skew_us: u64) -> 
 mod tests {
     use super::*;
 
-    fn write(region: &str, value: Option<u64>, start_us: u64) -> Write {
-        Write {
+    fn write(region: &str, value: Option<u64>, start_us: u64) -> RegionWrite {
+        RegionWrite {
             key: String::from("k"),
             region: region.to_owned(),
             value,
@@ -130,7 +134,7 @@ mod tests {
         }
     }
 
-    fn holding(value: Option<u64>) -> Items {
+    fn holding(value: Option<u64>) -> RegionItems {
         value
             .map(|value| (String::from("k"), value))
             .into_iter()
@@ -139,20 +143,20 @@ mod tests {
 
     #[test]
     fn only_a_write_that_is_surely_later_must_win() {
-        let cases: [(Write, &[Option<u64>]); 6] = [
+        let cases: [(RegionWrite, &[Option<u64>]); 6] = [
             (write("a", Some(2), 5), &[Some(2)]),
             (write("b", Some(2), 5), &[Some(1), Some(2)]),
             (write("b", Some(2), 50), &[Some(2)]),
             (write("b", None, 50), &[None]),
             (
-                Write {
+                RegionWrite {
                     replaced: Some(1),
                     ..write("b", Some(2), 5)
                 },
                 &[Some(2)],
             ),
             (
-                Write {
+                RegionWrite {
                     end_us: None,
                     ..write("a", Some(2), 50)
                 },

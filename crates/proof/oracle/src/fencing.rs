@@ -18,7 +18,7 @@ use crate::WriteId;
 
 /// A primary's acknowledgement of one write, as the epoch fencing check records it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Acknowledgement {
+pub struct WriteAcknowledgement {
     /// The node whose database engine acknowledged the write.
     pub node: String,
     /// The failover epoch in which the acknowledging engine was the primary.
@@ -31,12 +31,12 @@ pub struct Acknowledgement {
 
 /// The writes that a primary held when it began to accept writes in a failover epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Beginning {
+pub struct PrimaryInitialState {
     /// The failover epoch in which this node became the primary.
     pub epoch: u64,
     /// The node that is the primary in the failover epoch `epoch`.
     pub node: String,
-    /// When the primary began to accept writes, in the same unit as `Acknowledgement::at`.
+    /// When the primary began to accept writes, in the same unit as `WriteAcknowledgement::at`.
     pub at: u64,
     /// Every write that the primary's database held when it began to accept writes.
     pub holds: BTreeSet<WriteId>,
@@ -46,14 +46,14 @@ pub struct Beginning {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingHistory {
     /// Acknowledged writes.
-    pub acknowledgements: Vec<Acknowledgement>,
+    pub acknowledgements: Vec<WriteAcknowledgement>,
     /// The state with which each primary began to lead.
-    pub beginnings: Vec<Beginning>,
+    pub beginnings: Vec<PrimaryInitialState>,
 }
 
 /// A violation of epoch fencing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum FencingBreach {
+pub enum FencingViolation {
     /// Two nodes acknowledged writes in the same failover epoch.
     TwoPrimaries {
         /// The failover epoch that had more than one primary.
@@ -76,7 +76,7 @@ pub enum FencingBreach {
 
 /// Finds all fencing violations. Reports at most one missing write for each new primary.
 #[must_use]
-pub fn check_fencing(history: &FencingHistory) -> Vec<FencingBreach> {
+pub fn check_fencing(history: &FencingHistory) -> Vec<FencingViolation> {
     let mut nodes: BTreeMap<u64, BTreeSet<String>> = BTreeMap::new();
     for ack in &history.acknowledgements {
         nodes.entry(ack.epoch).or_default().insert(ack.node.clone());
@@ -84,13 +84,13 @@ pub fn check_fencing(history: &FencingHistory) -> Vec<FencingBreach> {
     let two = nodes
         .into_iter()
         .filter(|(_, nodes)| nodes.len() > 1)
-        .map(|(epoch, nodes)| FencingBreach::TwoPrimaries { epoch, nodes });
+        .map(|(epoch, nodes)| FencingViolation::TwoPrimaries { epoch, nodes });
     let missing = history.beginnings.iter().filter_map(|beginning| {
         history
             .acknowledgements
             .iter()
             .find(|ack| ack.epoch < beginning.epoch && !beginning.holds.contains(&ack.write))
-            .map(|ack| FencingBreach::NotContained {
+            .map(|ack| FencingViolation::NotContained {
                 write: ack.write,
                 acknowledged_at: ack.epoch,
                 missing_at: beginning.epoch,
@@ -104,8 +104,8 @@ pub fn check_fencing(history: &FencingHistory) -> Vec<FencingBreach> {
 mod tests {
     use super::*;
 
-    fn ack(node: &str, epoch: u64, at: u64) -> Acknowledgement {
-        Acknowledgement {
+    fn ack(node: &str, epoch: u64, at: u64) -> WriteAcknowledgement {
+        WriteAcknowledgement {
             node: node.to_owned(),
             epoch,
             at,
@@ -113,8 +113,8 @@ mod tests {
         }
     }
 
-    fn begin(node: &str, epoch: u64, at: u64, holds: &[u64]) -> Beginning {
-        Beginning {
+    fn begin(node: &str, epoch: u64, at: u64, holds: &[u64]) -> PrimaryInitialState {
+        PrimaryInitialState {
             epoch,
             node: node.to_owned(),
             at,
@@ -139,7 +139,7 @@ mod tests {
         };
         assert!(matches!(
             &check_fencing(&history)[..],
-            [FencingBreach::TwoPrimaries { epoch: 3, nodes }] if nodes.len() == 2
+            [FencingViolation::TwoPrimaries { epoch: 3, nodes }] if nodes.len() == 2
         ));
     }
 
@@ -151,7 +151,7 @@ mod tests {
         };
         assert_eq!(
             check_fencing(&history),
-            [FencingBreach::NotContained {
+            [FencingViolation::NotContained {
                 write: WriteId(9),
                 acknowledged_at: 1,
                 missing_at: 2,
@@ -168,7 +168,7 @@ mod tests {
         };
         assert!(matches!(
             &check_fencing(&history)[..],
-            [FencingBreach::NotContained { missing_at: 3, .. }]
+            [FencingViolation::NotContained { missing_at: 3, .. }]
         ));
     }
 }

@@ -5,12 +5,12 @@
 
 pub mod bank;
 pub mod convergence;
+pub mod durability;
 pub mod fencing;
-pub mod freshness;
-pub mod gaps;
-pub mod ledger;
 pub mod linearizability;
 pub mod promotion;
+pub mod read_freshness;
 mod write_id;
+pub mod write_outages;
 
 pub use write_id::WriteId;

@@ -14,7 +14,7 @@ const STEPS_MAX: usize = 20_000_000;
 /// A client's requested operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Action {
+pub enum RegisterRequest {
     /// Writes this value to the key, unconditionally.
     Put(u64),
     /// Writes the value only if the key currently has the value `expected`; none means that the key is absent.
@@ -28,11 +28,13 @@ pub enum Action {
     Read,
 }
 
-impl Action {
+impl RegisterRequest {
     fn written(self) -> Option<u64> {
         match self {
-            Action::Put(value) | Action::CompareAndSet { value, .. } => Some(value),
-            Action::Read => None,
+            RegisterRequest::Put(value) | RegisterRequest::CompareAndSet { value, .. } => {
+                Some(value)
+            }
+            RegisterRequest::Read => None,
         }
     }
 }
@@ -40,7 +42,7 @@ impl Action {
 /// The response that the client got.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Answer {
+pub enum RegisterResponse {
     /// The write succeeded.
     Done,
     /// The current value: the answer to a read, or to a compare-and-set that was refused because of it.
@@ -53,7 +55,7 @@ pub enum Answer {
 
 /// One client operation on one key, with its times on one monotonic clock.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Operation {
+pub struct RegisterOperation {
     /// The key that the operation reads or writes.
     pub key: String,
     /// The client that issued the operation.
@@ -63,9 +65,9 @@ pub struct Operation {
     /// When the operation's response arrived.
     pub end_us: u64,
     /// The requested operation.
-    pub action: Action,
+    pub action: RegisterRequest,
     /// The response that the client got to the operation.
-    pub answer: Answer,
+    pub answer: RegisterResponse,
 }
 
 /// The result of the linearizability check.
@@ -74,7 +76,7 @@ pub struct LinearizabilityVerdict {
     /// The number of operations that were checked.
     pub operations: u64,
     /// For each key that is not linearizable, the operation at which the search got stuck.
-    pub violations: Vec<Operation>,
+    pub violations: Vec<RegisterOperation>,
     /// Keys whose linearizability is undecided: the search hit its limit, or two operations wrote the same value.
     pub undecided: Vec<String>,
 }
@@ -90,8 +92,8 @@ impl LinearizabilityVerdict {
 /// Searches for a linearization of each key's operations. Every key starts absent. Eventually consistent reads must not be
 /// included.
 #[must_use]
-pub fn check_linearizability(history: &[Operation]) -> LinearizabilityVerdict {
-    let mut keys: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
+pub fn check_linearizability(history: &[RegisterOperation]) -> LinearizabilityVerdict {
+    let mut keys: BTreeMap<&str, Vec<&RegisterOperation>> = BTreeMap::new();
     for operation in history {
         keys.entry(&operation.key).or_default().push(operation);
     }
@@ -102,10 +104,10 @@ pub fn check_linearizability(history: &[Operation]) -> LinearizabilityVerdict {
             continue;
         };
         verdict.operations += steps.len() as u64;
-        match Search::new(&steps).run() {
-            Found::Order => {}
-            Found::None(at) => verdict.violations.push(operations[steps[at].from].clone()),
-            Found::GivenUp => verdict.undecided.push(key.to_owned()),
+        match LinearizationSearch::new(&steps).run() {
+            SearchOutcome::Order => {}
+            SearchOutcome::None(at) => verdict.violations.push(operations[steps[at].from].clone()),
+            SearchOutcome::GivenUp => verdict.undecided.push(key.to_owned()),
         }
     }
     verdict
@@ -113,7 +115,7 @@ pub fn check_linearizability(history: &[Operation]) -> LinearizabilityVerdict {
 
 /// An operation's effect on the register.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Effect {
+enum RegisterEffect {
     Write(u64),
     Swap(Option<u64>, u64),
     Saw(Option<u64>),
@@ -121,16 +123,16 @@ enum Effect {
 
 /// An operation that must be placed in the linearization.
 #[derive(Debug, Clone, Copy)]
-struct Step {
+struct OperationToLinearize {
     start_us: u64,
     end_us: u64,
-    effect: Effect,
+    effect: RegisterEffect,
     /// The operation's index in its key's history.
     from: usize,
 }
 
 /// The operations to linearize, sorted by start time. None if a value is written twice.
-fn steps(operations: &[&Operation]) -> Option<Vec<Step>> {
+fn steps(operations: &[&RegisterOperation]) -> Option<Vec<OperationToLinearize>> {
     let mut written = HashSet::new();
     let mut seen: HashMap<u64, u64> = HashMap::new();
     for operation in operations {
@@ -143,8 +145,8 @@ fn steps(operations: &[&Operation]) -> Option<Vec<Step>> {
             note(&mut seen, value, operation.end_us);
         }
     }
-    see_through_unknown(operations, &mut seen);
-    let mut steps: Vec<Step> = operations
+    infer_from_unanswered(operations, &mut seen);
+    let mut steps: Vec<OperationToLinearize> = operations
         .iter()
         .enumerate()
         .filter_map(|(from, operation)| step(operation, from, &seen))
@@ -162,15 +164,15 @@ fn note(seen: &mut HashMap<u64, u64>, value: u64, at_us: u64) -> bool {
 }
 
 /// Infers further observations: if an unanswered compare-and-set's value was seen, then its expected value existed too.
-fn see_through_unknown(operations: &[&Operation], seen: &mut HashMap<u64, u64>) {
+fn infer_from_unanswered(operations: &[&RegisterOperation], seen: &mut HashMap<u64, u64>) {
     let mut changed = true;
     while changed {
         changed = false;
         for operation in operations {
-            let Action::CompareAndSet { expected, value } = operation.action else {
+            let RegisterRequest::CompareAndSet { expected, value } = operation.action else {
                 continue;
             };
-            if operation.answer == Answer::Unknown
+            if operation.answer == RegisterResponse::Unknown
                 && let (Some(expected), Some(at_us)) = (expected, seen.get(&value).copied())
             {
                 changed |= note(seen, expected, at_us);
@@ -180,29 +182,38 @@ fn see_through_unknown(operations: &[&Operation], seen: &mut HashMap<u64, u64>) 
 }
 
 /// The value that an operation's response proves the key to have had.
-fn observed(operation: &Operation) -> Option<u64> {
+fn observed(operation: &RegisterOperation) -> Option<u64> {
     match (operation.action, operation.answer) {
-        (_, Answer::Found(found)) => found,
-        (Action::CompareAndSet { expected, .. }, Answer::Done) => expected,
+        (_, RegisterResponse::Found(found)) => found,
+        (RegisterRequest::CompareAndSet { expected, .. }, RegisterResponse::Done) => expected,
         _ => None,
     }
 }
 
-fn step(operation: &Operation, from: usize, seen: &HashMap<u64, u64>) -> Option<Step> {
+fn step(
+    operation: &RegisterOperation,
+    from: usize,
+    seen: &HashMap<u64, u64>,
+) -> Option<OperationToLinearize> {
     let effect = match (operation.action, operation.answer) {
-        (_, Answer::Failed) | (Action::Read, Answer::Unknown | Answer::Done) => return None,
-        (_, Answer::Found(found)) => Effect::Saw(found),
-        (Action::Put(value), _) => Effect::Write(value),
-        (Action::CompareAndSet { expected, value }, _) => Effect::Swap(expected, value),
+        (_, RegisterResponse::Failed)
+        | (RegisterRequest::Read, RegisterResponse::Unknown | RegisterResponse::Done) => {
+            return None;
+        }
+        (_, RegisterResponse::Found(found)) => RegisterEffect::Saw(found),
+        (RegisterRequest::Put(value), _) => RegisterEffect::Write(value),
+        (RegisterRequest::CompareAndSet { expected, value }, _) => {
+            RegisterEffect::Swap(expected, value)
+        }
     };
     let end_us = match operation.answer {
-        Answer::Unknown => operation
+        RegisterResponse::Unknown => operation
             .action
             .written()
             .and_then(|v| seen.get(&v).copied())?,
         _ => operation.end_us,
     };
-    Some(Step {
+    Some(OperationToLinearize {
         start_us: operation.start_us,
         // Never end an operation before it starts. If its value was read before the write began, the linearizability search then
         // finds no order.
@@ -212,15 +223,15 @@ fn step(operation: &Operation, from: usize, seen: &HashMap<u64, u64>) -> Option<
     })
 }
 
-fn apply(effect: Effect, state: Option<u64>) -> Option<Option<u64>> {
+fn apply(effect: RegisterEffect, state: Option<u64>) -> Option<Option<u64>> {
     match effect {
-        Effect::Write(value) => Some(Some(value)),
-        Effect::Swap(expected, value) => (state == expected).then_some(Some(value)),
-        Effect::Saw(found) => (state == found).then_some(state),
+        RegisterEffect::Write(value) => Some(Some(value)),
+        RegisterEffect::Swap(expected, value) => (state == expected).then_some(Some(value)),
+        RegisterEffect::Saw(found) => (state == found).then_some(state),
     }
 }
 
-enum Found {
+enum SearchOutcome {
     Order,
     /// No linearization exists. Holds the earliest operation that the longest partial order leaves out.
     None(usize),
@@ -228,8 +239,8 @@ enum Found {
 }
 
 /// A backtracking search for a linearization of one key's operations.
-struct Search<'a> {
-    steps: &'a [Step],
+struct LinearizationSearch<'a> {
+    steps: &'a [OperationToLinearize],
     taken: Vec<bool>,
     order: Vec<(usize, Option<u64>)>,
     state: Option<u64>,
@@ -240,9 +251,9 @@ struct Search<'a> {
     tried: HashSet<(u128, Option<u64>)>,
 }
 
-impl Search<'_> {
-    fn new(steps: &[Step]) -> Search<'_> {
-        Search {
+impl LinearizationSearch<'_> {
+    fn new(steps: &[OperationToLinearize]) -> LinearizationSearch<'_> {
+        LinearizationSearch {
             steps,
             taken: vec![false; steps.len()],
             order: Vec::with_capacity(steps.len()),
@@ -253,13 +264,13 @@ impl Search<'_> {
         }
     }
 
-    fn run(mut self) -> Found {
+    fn run(mut self) -> SearchOutcome {
         let mut from = 0;
         let mut longest = 0;
         let mut stuck = 0;
         for _ in 0..STEPS_MAX {
             if self.order.len() == self.steps.len() {
-                return Found::Order;
+                return SearchOutcome::Order;
             }
             if let Some(next) = self.candidate(from) {
                 from = if self.take(next) { 0 } else { next + 1 };
@@ -270,10 +281,10 @@ impl Search<'_> {
             }
             match self.order.pop() {
                 Some((at, before)) => from = self.untake(at, before),
-                None => return Found::None(stuck),
+                None => return SearchOutcome::None(stuck),
             }
         }
-        Found::GivenUp
+        SearchOutcome::GivenUp
     }
 
     /// The next operation from index `from` that can be linearized: no pending one ended before it began, and the register's

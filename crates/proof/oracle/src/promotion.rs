@@ -11,7 +11,7 @@ use crate::WriteId;
 
 /// The cluster's state when a standby's promotion was decided or carried out.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Promotion {
+pub struct PromotionSnapshot {
     /// The time of the promotion.
     pub at: u64,
     /// The failover epoch that the promotion begins.
@@ -28,7 +28,7 @@ pub struct Promotion {
 
 /// The reason why a standby's promotion was unsafe.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum PromotionBreach {
+pub enum PromotionViolation {
     /// The cluster catalog did not record the promoted standby as in sync.
     NotInSync,
     /// The promoted standby lacks acknowledged writes.
@@ -42,24 +42,24 @@ pub enum PromotionBreach {
 
 /// Checks that a promoted standby had every acknowledged write, and was recorded as in sync. Returns the violation, if any.
 #[must_use]
-pub fn check_promotion(promotion: &Promotion) -> Option<PromotionBreach> {
+pub fn check_promotion(promotion: &PromotionSnapshot) -> Option<PromotionViolation> {
     let mut lacks = promotion.acknowledged.difference(&promotion.holds);
     if let Some(first) = lacks.next() {
-        return Some(PromotionBreach::Lacks {
+        return Some(PromotionViolation::Lacks {
             count: lacks.count() + 1,
             first: *first,
         });
     }
-    (!promotion.in_sync).then_some(PromotionBreach::NotInSync)
+    (!promotion.in_sync).then_some(PromotionViolation::NotInSync)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn promotion(in_sync: bool, acknowledged: &[u64], holds: &[u64]) -> Promotion {
+    fn promotion(in_sync: bool, acknowledged: &[u64], holds: &[u64]) -> PromotionSnapshot {
         let set = |ids: &[u64]| ids.iter().copied().map(WriteId).collect();
-        Promotion {
+        PromotionSnapshot {
             at: 1,
             epoch: 2,
             node: String::from("b"),
@@ -78,7 +78,7 @@ mod tests {
     fn a_member_that_lacks_an_acknowledged_write_may_not() {
         assert_eq!(
             check_promotion(&promotion(true, &[1, 2, 3], &[1])),
-            Some(PromotionBreach::Lacks {
+            Some(PromotionViolation::Lacks {
                 count: 2,
                 first: WriteId(2)
             })
@@ -89,7 +89,7 @@ mod tests {
     fn a_member_that_the_catalog_does_not_call_in_sync_may_not() {
         assert_eq!(
             check_promotion(&promotion(false, &[1], &[1])),
-            Some(PromotionBreach::NotInSync)
+            Some(PromotionViolation::NotInSync)
         );
     }
 }

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_dynamo_lang::{KeySchema, ScalarType};
-use quorate_dynamo_store::{HashRange, PartitionKind, PartitionSpec, SplitPlan, TableKey};
+use quorate_dynamo_store::{HashRange, PartitionKind, PartitionSpec, SplitPlan, StoredTableId};
 
 /// A partition's record in the simulated catalog: its hash range and the nodes of its replicas.
 #[derive(Debug, Clone)]
-pub(crate) struct Placement {
+pub(crate) struct PartitionPlacement {
     pub(crate) range: HashRange,
     /// The last hash position of the partition's original range, before any split.
     pub(crate) began_with_last: u64,
@@ -29,15 +29,15 @@ pub(crate) struct Placement {
 
 /// The simulated catalog: the records of all partitions.
 #[derive(Debug, Default)]
-pub(crate) struct Catalog {
-    pub(crate) partitions: BTreeMap<u64, Placement>,
+pub(crate) struct SimulatedCatalog {
+    pub(crate) partitions: BTreeMap<u64, PartitionPlacement>,
     last_number: u64,
 }
 
 /// The specification of a partition of the simulated table.
 pub(crate) fn spec(range: HashRange) -> PartitionSpec {
     PartitionSpec {
-        table: TableKey(1),
+        table: StoredTableId(1),
         range,
         schema: KeySchema::of(("pk", ScalarType::S), None),
         local_indexes: Vec::new(),
@@ -47,7 +47,7 @@ pub(crate) fn spec(range: HashRange) -> PartitionSpec {
     }
 }
 
-impl Catalog {
+impl SimulatedCatalog {
     pub(crate) fn next_number(&mut self) -> u64 {
         self.last_number += 1;
         self.last_number
@@ -56,7 +56,7 @@ impl Catalog {
     /// Creates a partition that covers the whole hash range, on these nodes.
     pub(crate) fn create(&mut self, nodes: BTreeSet<usize>, preferred: usize) {
         let number = self.next_number();
-        let placement = Placement {
+        let placement = PartitionPlacement {
             range: HashRange::ALL,
             began_with_last: u64::MAX,
             placed: nodes.clone(),
@@ -73,7 +73,7 @@ impl Catalog {
     }
 
     /// The partition that owns a hash position.
-    pub(crate) fn locate(&self, position: u64) -> Option<(u64, &Placement)> {
+    pub(crate) fn locate(&self, position: u64) -> Option<(u64, &PartitionPlacement)> {
         let mut all = self.partitions.iter();
         all.find(|(_, p)| p.range.contains(position))
             .map(|(number, placement)| (*number, placement))
@@ -97,7 +97,7 @@ impl Catalog {
         let Some((plan, right)) = record.splitting.take() else {
             return;
         };
-        let born = Placement {
+        let born = PartitionPlacement {
             range: HashRange {
                 first: plan.at,
                 last: record.range.last,
@@ -137,7 +137,7 @@ impl Catalog {
 
     /// Whether no split or membership change is in progress.
     pub(crate) fn is_settled(&self) -> bool {
-        let settled = |p: &Placement| p.splitting.is_none() && !p.changing;
+        let settled = |p: &PartitionPlacement| p.splitting.is_none() && !p.changing;
         self.partitions.values().all(settled)
     }
 }

@@ -5,16 +5,18 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use quorate_dynamo_lang::json::read_item;
-use quorate_dynamo_lang::{AttributeValue, Condition, ConditionKind, Item, Placeholders, Update};
+use quorate_dynamo_lang::{
+    AttributeValue, Condition, ConditionKind, Item, ParsedUpdate, Placeholders,
+};
 use quorate_dynamo_store::{HashRange, WriteOp};
-use quorate_oracle::linearizability::{Action, Answer, Operation};
-use quorate_region::transport::CallError;
+use quorate_oracle::linearizability::{RegisterOperation, RegisterRequest, RegisterResponse};
+use quorate_region::transport::RpcError;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::catalog::{Catalog, spec};
-use crate::site::{Ask, Said};
-use crate::stage::Stage;
+use crate::catalog::{SimulatedCatalog, spec};
+use crate::node_process::{NodeRequest, NodeResponse};
+use crate::shared_state::SimulationHandle;
 
 const REGISTERS: u32 = 4;
 const COUNTERS: u32 = 2;
@@ -34,7 +36,7 @@ pub(crate) enum WriteOutcome {
 /// The operations of all simulated clients and their responses, for the checks at the end of the simulation.
 #[derive(Default)]
 pub(crate) struct ClientHistory {
-    pub(crate) operations: Vec<Operation>,
+    pub(crate) operations: Vec<RegisterOperation>,
     /// The outcome of each write-once item's insert, by key.
     pub(crate) uniques: BTreeMap<String, WriteOutcome>,
     /// For each counter, its acknowledged increments and those of unknown outcome.
@@ -51,16 +53,16 @@ pub(crate) struct ClientHistory {
 
 /// The state that the simulated clients and controller share: network, catalog, history and leader hints. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Outside {
-    pub(crate) stage: Stage,
-    pub(crate) catalog: Arc<Mutex<Catalog>>,
+pub(crate) struct ClientSideState {
+    pub(crate) stage: SimulationHandle,
+    pub(crate) catalog: Arc<Mutex<SimulatedCatalog>>,
     pub(crate) history: Arc<Mutex<ClientHistory>>,
     hints: Arc<Mutex<BTreeMap<u64, usize>>>,
 }
 
 /// The final outcome of a request that was retried after each definite failure.
-pub(crate) enum Tried {
-    Said(Said),
+pub(crate) enum RetriedOutcome {
+    Said(NodeResponse),
     NotDone,
     Unknown,
 }
@@ -96,7 +98,7 @@ fn put(key: &str, value: u64, condition: Option<Condition>) -> WriteOp {
 fn add(key: &str) -> WriteOp {
     WriteOp::Update {
         key: key_item(key),
-        update: Update::parse("ADD v :one", &mut placeholders(":one", 1)).expect("an update"),
+        update: ParsedUpdate::parse("ADD v :one", &mut placeholders(":one", 1)).expect("an update"),
         condition: None,
     }
 }
@@ -109,9 +111,12 @@ pub(crate) fn value_of(item: Option<&Item>) -> Option<u64> {
     }
 }
 
-impl Outside {
-    pub(crate) fn new(stage: Stage, catalog: Arc<Mutex<Catalog>>) -> Outside {
-        Outside {
+impl ClientSideState {
+    pub(crate) fn new(
+        stage: SimulationHandle,
+        catalog: Arc<Mutex<SimulatedCatalog>>,
+    ) -> ClientSideState {
+        ClientSideState {
             stage,
             catalog,
             history: Arc::default(),
@@ -127,7 +132,7 @@ impl Outside {
         self.hints.lock().expect("no holder panics")
     }
 
-    pub(crate) fn catalog(&self) -> MutexGuard<'_, Catalog> {
+    pub(crate) fn catalog(&self) -> MutexGuard<'_, SimulatedCatalog> {
         self.catalog.lock().expect("no holder panics")
     }
 
@@ -135,18 +140,18 @@ impl Outside {
     pub(crate) async fn ask_leader(
         &self,
         number: u64,
-        ask: &Ask,
+        ask: &NodeRequest,
         timeout: Duration,
         rng: &mut ChaCha8Rng,
-    ) -> (usize, Tried) {
+    ) -> (usize, RetriedOutcome) {
         let hint = self.hints().get(&number).copied();
         let voters: Vec<usize> = match self.catalog().partitions.get(&number) {
             Some(placement) => placement.placed.iter().copied().collect(),
-            None => return (0, Tried::NotDone),
+            None => return (0, RetriedOutcome::NotDone),
         };
         let any = voters[rng.random_range(0..voters.len())];
         // Some reads ignore the shared leader hint. Otherwise none would ever reach a deposed leader.
-        let strays = matches!(ask, Ask::Get(..)) && rng.random_bool(0.5);
+        let strays = matches!(ask, NodeRequest::Get(..)) && rng.random_bool(0.5);
         let to = hint
             .filter(|n| !strays && voters.contains(n))
             .unwrap_or(any);
@@ -154,17 +159,17 @@ impl Outside {
         let answer = self.stage.ask_from_outside(to, bytes, timeout).await;
         let tried = match answer {
             Ok(bytes) => match postcard::from_bytes(&bytes) {
-                Ok(Said::NotDone(_)) => Tried::NotDone,
-                Ok(Said::Unknown(_)) | Err(_) => Tried::Unknown,
-                Ok(said) => Tried::Said(said),
+                Ok(NodeResponse::NotDone(_)) => RetriedOutcome::NotDone,
+                Ok(NodeResponse::Unknown(_)) | Err(_) => RetriedOutcome::Unknown,
+                Ok(said) => RetriedOutcome::Said(said),
             },
-            Err(CallError::NoAnswer { .. }) => Tried::Unknown,
-            Err(_) => Tried::NotDone,
+            Err(RpcError::NoAnswer { .. }) => RetriedOutcome::Unknown,
+            Err(_) => RetriedOutcome::NotDone,
         };
         if strays {
             return (to, tried);
         }
-        if matches!(tried, Tried::Said(_)) {
+        if matches!(tried, RetriedOutcome::Said(_)) {
             self.hints().insert(number, to);
         } else {
             self.hints().remove(&number);
@@ -175,10 +180,10 @@ impl Outside {
     async fn tried(
         &self,
         key: &str,
-        ask: impl Fn(u64) -> Ask,
+        ask: impl Fn(u64) -> NodeRequest,
         again: bool,
         rng: &mut ChaCha8Rng,
-    ) -> Tried {
+    ) -> RetriedOutcome {
         let position = spec(HashRange::ALL)
             .item_key(&key_item(key))
             .map_or(0, |key| key.position());
@@ -189,20 +194,20 @@ impl Outside {
             let ask = ask(number);
             let call = self.ask_leader(number, &ask, ANSWER_TIMEOUT, rng);
             match call.await.1 {
-                Tried::Said(said) => return Tried::Said(said),
-                Tried::Unknown if !again => return Tried::Unknown,
-                Tried::Unknown | Tried::NotDone => {}
+                RetriedOutcome::Said(said) => return RetriedOutcome::Said(said),
+                RetriedOutcome::Unknown if !again => return RetriedOutcome::Unknown,
+                RetriedOutcome::Unknown | RetriedOutcome::NotDone => {}
             }
             if self.stage.now_us() > until_us && !again {
-                return Tried::NotDone;
+                return RetriedOutcome::NotDone;
             }
             let pause = rng.random_range(10..80);
             tokio::time::sleep(Duration::from_millis(pause)).await;
         }
     }
 
-    async fn write(&self, key: &str, write: &WriteOp, rng: &mut ChaCha8Rng) -> Tried {
-        let ask = |number| Ask::Write(number, Box::new(write.clone()));
+    async fn write(&self, key: &str, write: &WriteOp, rng: &mut ChaCha8Rng) -> RetriedOutcome {
+        let ask = |number| NodeRequest::Write(number, Box::new(write.clone()));
         self.tried(key, ask, false, rng).await
     }
 
@@ -230,12 +235,12 @@ impl Outside {
         let mut history = self.history();
         let (acknowledged, unknown) = history.added.entry(key).or_default();
         match tried {
-            Tried::Said(Said::Written) => {
+            RetriedOutcome::Said(NodeResponse::Written) => {
                 *acknowledged += 1;
                 history.acknowledged += 1;
             }
-            Tried::NotDone => {}
-            Tried::Said(_) | Tried::Unknown => *unknown += 1,
+            RetriedOutcome::NotDone => {}
+            RetriedOutcome::Said(_) | RetriedOutcome::Unknown => *unknown += 1,
         }
     }
 
@@ -243,9 +248,9 @@ impl Outside {
         let key = format!("u{client}-{serial}");
         let tried = self.write(&key, &put(&key, serial, None), rng).await;
         let fate = match tried {
-            Tried::Said(Said::Written) => WriteOutcome::Done,
-            Tried::NotDone => WriteOutcome::NotDone,
-            Tried::Said(_) | Tried::Unknown => WriteOutcome::Unknown,
+            RetriedOutcome::Said(NodeResponse::Written) => WriteOutcome::Done,
+            RetriedOutcome::NotDone => WriteOutcome::NotDone,
+            RetriedOutcome::Said(_) | RetriedOutcome::Unknown => WriteOutcome::Unknown,
         };
         let mut history = self.history();
         history.acknowledged += u64::from(fate == WriteOutcome::Done);
@@ -259,38 +264,51 @@ impl Outside {
         let (action, tried) = match kind {
             3 | 4 => {
                 let tried = self.write(&key, &put(&key, value, None), rng).await;
-                (Action::Put(value), tried)
+                (RegisterRequest::Put(value), tried)
             }
             5 | 6 => {
                 let write = put(&key, value, Some(condition(expected)));
                 let tried = self.write(&key, &write, rng).await;
-                (Action::CompareAndSet { expected, value }, tried)
+                (RegisterRequest::CompareAndSet { expected, value }, tried)
             }
             _ => {
-                let ask = |number| Ask::Get(number, key_item(&key));
-                (Action::Read, self.tried(&key, ask, false, rng).await)
+                let ask = |number| NodeRequest::Get(number, key_item(&key));
+                (
+                    RegisterRequest::Read,
+                    self.tried(&key, ask, false, rng).await,
+                )
             }
         };
         let answer = match tried {
-            Tried::Said(Said::Written) => Answer::Done,
-            Tried::Said(Said::Item(item) | Said::ConditionFailed(item)) => {
-                Answer::Found(value_of(item.as_ref()))
-            }
-            Tried::NotDone => Answer::Failed,
-            Tried::Said(_) | Tried::Unknown => Answer::Unknown,
+            RetriedOutcome::Said(NodeResponse::Written) => RegisterResponse::Done,
+            RetriedOutcome::Said(
+                NodeResponse::Item(item) | NodeResponse::ConditionFailed(item),
+            ) => RegisterResponse::Found(value_of(item.as_ref())),
+            RetriedOutcome::NotDone => RegisterResponse::Failed,
+            RetriedOutcome::Said(_) | RetriedOutcome::Unknown => RegisterResponse::Unknown,
         };
         self.record(key, client, start_us, action, answer);
     }
 
-    fn record(&self, key: String, client: u32, start_us: u64, action: Action, answer: Answer) {
+    fn record(
+        &self,
+        key: String,
+        client: u32,
+        start_us: u64,
+        action: RegisterRequest,
+        answer: RegisterResponse,
+    ) {
         let end_us = self.stage.now_us();
         self.stage.note(format!(
             "client {client}: {key} {action:?} since {start_us}: {answer:?}"
         ));
         let mut history = self.history();
         let seen = match (action, answer) {
-            (_, Answer::Found(found)) => Some(found),
-            (Action::Put(value) | Action::CompareAndSet { value, .. }, Answer::Done) => {
+            (_, RegisterResponse::Found(found)) => Some(found),
+            (
+                RegisterRequest::Put(value) | RegisterRequest::CompareAndSet { value, .. },
+                RegisterResponse::Done,
+            ) => {
                 history.acknowledged += 1;
                 Some(Some(value))
             }
@@ -299,7 +317,7 @@ impl Outside {
         if let Some(seen) = seen {
             history.last_seen.insert(key.clone(), seen);
         }
-        history.operations.push(Operation {
+        history.operations.push(RegisterOperation {
             key,
             client,
             start_us,
@@ -317,8 +335,8 @@ impl Outside {
         for key in registers {
             let start_us = self.stage.now_us();
             let item = self.read(&key, &mut rng).await;
-            let answer = Answer::Found(value_of(item.as_ref()));
-            self.record(key, 99, start_us, Action::Read, answer);
+            let answer = RegisterResponse::Found(value_of(item.as_ref()));
+            self.record(key, 99, start_us, RegisterRequest::Read, answer);
         }
         for key in (0..COUNTERS).map(|n| format!("c{n}")) {
             let item = self.read(&key, &mut rng).await;
@@ -334,9 +352,9 @@ impl Outside {
     }
 
     async fn read(&self, key: &str, rng: &mut ChaCha8Rng) -> Option<Item> {
-        let ask = |number| Ask::Get(number, key_item(key));
+        let ask = |number| NodeRequest::Get(number, key_item(key));
         match self.tried(key, ask, true, rng).await {
-            Tried::Said(Said::Item(item)) => item,
+            RetriedOutcome::Said(NodeResponse::Item(item)) => item,
             _ => None,
         }
     }

@@ -6,15 +6,15 @@ use quorate_dynamo_store::SplitPlan;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::client::{Outside, Tried};
-use crate::site::{Ask, Said};
+use crate::client::{ClientSideState, RetriedOutcome};
+use crate::node_process::{NodeRequest, NodeResponse};
 
 /// The most partitions that the simulated table is split into.
 const PARTITIONS_MAX: usize = 4;
 /// Pause between two attempts at a step of a partition split or a change of voters.
 const PAUSE: Duration = Duration::from_millis(150);
 
-impl Outside {
+impl ClientSideState {
     /// Keeps splitting partitions and changing their Raft voters until it is told to stop. Operations in progress are still
     /// completed.
     pub(crate) async fn control(self, nodes: usize, seed: u64) {
@@ -36,14 +36,16 @@ impl Outside {
                     let leaders = self.catalog().partitions[&number].voters.clone();
                     let at = rng.random_range(0..leaders.len());
                     let to = leaders.into_iter().nth(at).unwrap_or(0);
-                    let ask = Ask::Elect(number);
+                    let ask = NodeRequest::Elect(number);
                     let bytes = postcard::to_vec(&ask).expect("plain data");
                     self.stage.note(format!("{to} is told to lead {number}"));
                     // Fire and forget: the election's result is not awaited.
-                    drop(
-                        self.stage
-                            .ask(crate::stage::OUTSIDE, to, crate::stage::ASK, bytes),
-                    );
+                    drop(self.stage.ask(
+                        crate::shared_state::OUTSIDE,
+                        to,
+                        crate::shared_state::ASK,
+                        bytes,
+                    ));
                 }
             }
         }
@@ -60,9 +62,11 @@ impl Outside {
             return;
         }
         let timeout = Duration::from_secs(2);
-        let ask = Ask::Plan(number);
+        let ask = NodeRequest::Plan(number);
         let call = self.ask_leader(number, &ask, timeout, &mut rng);
-        let (_, Tried::Said(Said::Plan(Some((at, right_items, right_bytes))))) = call.await else {
+        let (_, RetriedOutcome::Said(NodeResponse::Plan(Some((at, right_items, right_bytes))))) =
+            call.await
+        else {
             return;
         };
         // Check again: another split or change of voters may have begun on the partition meanwhile.
@@ -84,7 +88,7 @@ impl Outside {
         };
         self.stage
             .note(format!("partition {number} is to give {right} its half"));
-        let ask = Ask::Split(number, (at, right_items, right_bytes), right);
+        let ask = NodeRequest::Split(number, (at, right_items, right_bytes), right);
         tokio::spawn(self.clone().drive(number, ask, rng));
     }
 
@@ -113,32 +117,35 @@ impl Outside {
         };
         self.stage
             .note(format!("the voters of {number} are to be {voters:?}"));
-        tokio::spawn(self.clone().drive(number, Ask::Change(number, voters), rng));
+        tokio::spawn(
+            self.clone()
+                .drive(number, NodeRequest::Change(number, voters), rng),
+        );
     }
 
     /// Retries a partition's split or Raft membership change at its leader until it succeeds, then records it in the simulated
     /// catalog.
-    async fn drive(self, number: u64, ask: Ask, mut rng: ChaCha8Rng) {
+    async fn drive(self, number: u64, ask: NodeRequest, mut rng: ChaCha8Rng) {
         loop {
             let timeout = Duration::from_secs(8);
             let (by, tried) = self.ask_leader(number, &ask, timeout, &mut rng).await;
-            if matches!(tried, Tried::Said(Said::Done)) {
+            if matches!(tried, RetriedOutcome::Said(NodeResponse::Done)) {
                 return self.publish(number, &ask, by);
             }
             tokio::time::sleep(PAUSE).await;
         }
     }
 
-    fn publish(&self, number: u64, ask: &Ask, by: usize) {
+    fn publish(&self, number: u64, ask: &NodeRequest, by: usize) {
         self.stage.note(format!("done, by {by}: {ask:?}"));
         let mut catalog = self.catalog();
-        if matches!(ask, Ask::Split(..)) {
+        if matches!(ask, NodeRequest::Split(..)) {
             return catalog.publish(number, by);
         }
         let Some(placement) = catalog.partitions.get_mut(&number) else {
             return;
         };
-        if let Ask::Change(_, voters) = ask {
+        if let NodeRequest::Change(_, voters) = ask {
             placement.changing = false;
             placement.placed.clone_from(voters);
             let gone: Vec<usize> = placement.voters.difference(voters).copied().collect();

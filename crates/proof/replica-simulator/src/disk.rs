@@ -5,17 +5,17 @@ use std::io;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use quorate_consensus::{Change, LogDisk, Rows, Space};
+use quorate_consensus::{LogDisk, LogKeyspace, LogRowChange, LogRows};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-type Table = BTreeMap<(Space, Vec<u8>), Vec<u8>>;
+type DiskRows = BTreeMap<(LogKeyspace, Vec<u8>), Vec<u8>>;
 
-struct State {
-    durable: Table,
+struct DiskState {
+    durable: DiskRows,
     /// All rows written to the simulated disk, synced or not. Reads see these.
-    written: Table,
-    unsynced: VecDeque<Vec<Change>>,
+    written: DiskRows,
+    unsynced: VecDeque<Vec<LogRowChange>>,
     rng: ChaCha8Rng,
     slow: bool,
     fails: bool,
@@ -24,10 +24,10 @@ struct State {
 
 /// The disk of one node's log; it outlives the node's processes.
 pub(crate) struct SimulatedDisk {
-    state: Mutex<State>,
+    state: Mutex<DiskState>,
 }
 
-fn put(table: &mut Table, changes: Vec<Change>) {
+fn put(table: &mut DiskRows, changes: Vec<LogRowChange>) {
     for change in changes {
         let key = (change.space, change.key);
         match change.value {
@@ -41,9 +41,9 @@ impl SimulatedDisk {
     /// Creates a simulated disk. `lies` injects a bug: fsync reports success and persists nothing.
     pub(crate) fn new(seed: u64, lies: bool) -> SimulatedDisk {
         SimulatedDisk {
-            state: Mutex::new(State {
-                durable: Table::new(),
-                written: Table::new(),
+            state: Mutex::new(DiskState {
+                durable: DiskRows::new(),
+                written: DiskRows::new(),
                 unsynced: VecDeque::new(),
                 rng: ChaCha8Rng::seed_from_u64(seed),
                 slow: false,
@@ -53,7 +53,7 @@ impl SimulatedDisk {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, DiskState> {
         self.state.lock().expect("no holder panics")
     }
 
@@ -93,11 +93,11 @@ impl SimulatedDisk {
 }
 
 impl LogDisk for SimulatedDisk {
-    fn get(&self, space: Space, key: &[u8]) -> Option<Vec<u8>> {
+    fn get(&self, space: LogKeyspace, key: &[u8]) -> Option<Vec<u8>> {
         self.state().written.get(&(space, key.to_vec())).cloned()
     }
 
-    fn range(&self, space: Space, from: &[u8], to: &[u8]) -> Rows {
+    fn range(&self, space: LogKeyspace, from: &[u8], to: &[u8]) -> LogRows {
         let state = self.state();
         let range = state
             .written
@@ -107,7 +107,7 @@ impl LogDisk for SimulatedDisk {
             .collect()
     }
 
-    fn write(&self, changes: Vec<Change>) {
+    fn write(&self, changes: Vec<LogRowChange>) {
         let mut state = self.state();
         put(&mut state.written, changes.clone());
         state.unsynced.push_back(changes);

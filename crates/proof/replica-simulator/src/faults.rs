@@ -2,10 +2,10 @@
 
 use rand::RngExt;
 
-use crate::stage::FaultRates;
-use crate::world::World;
+use crate::shared_state::FaultRates;
+use crate::simulation::Simulation;
 
-impl World {
+impl Simulation {
     /// Injects the next fault when it is due, and heals the faults that have expired.
     pub(crate) fn faults(&mut self, now_us: u64) {
         self.heal_cuts(now_us);
@@ -162,7 +162,7 @@ impl World {
     }
 
     /// Heals all active faults.
-    pub(crate) fn calm(&mut self) {
+    pub(crate) fn heal_all(&mut self) {
         self.stage.note("all is mended");
         self.next_fault_us = u64::MAX;
         self.weather_until_us = 0;

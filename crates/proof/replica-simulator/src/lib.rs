@@ -1,6 +1,6 @@
 //! Deterministic simulation of the real DynamoDB replica hosts, in one thread and simulated time, driven by a seed.
 //!
-//! A world is three to five nodes with the real `consensus::Host`, openraft, the real stores and the write path of
+//! A world is three to five nodes with the real `consensus::MultiRaftHost`, openraft, the real stores and the write path of
 //! `dynamodb::host`; clients with puts, conditional puts, counters and strong reads; a controller that splits partitions and puts
 //! other nodes in place of voters. The network, the clocks, the log's disks, what a crash leaves and all randomness come from the
 //! seed.
@@ -16,16 +16,16 @@ mod client;
 mod controller;
 mod disk;
 mod faults;
-mod items;
-mod observe;
+mod injected_bugs;
+mod invariants;
+mod item_store;
+mod node_process;
 mod randomness;
-mod rules;
 mod run;
-mod site;
-mod stage;
+mod shared_state;
+mod simulation;
 mod verify;
-mod world;
 
-pub use observe::Breach;
-pub use rules::Rules;
+pub use injected_bugs::InjectedBugs;
+pub use invariants::InvariantViolation;
 pub use run::{RunResult, run_seed};

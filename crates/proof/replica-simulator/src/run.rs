@@ -2,10 +2,10 @@
 
 use std::io;
 
-use crate::observe::Breach;
+use crate::injected_bugs::InjectedBugs;
+use crate::invariants::InvariantViolation;
 use crate::randomness;
-use crate::rules::Rules;
-use crate::world::World;
+use crate::simulation::Simulation;
 
 /// How long faults are injected, in simulated time.
 const FAULTS_US: u64 = 16_000_000;
@@ -16,7 +16,7 @@ const RECOVERY_US: u64 = 60_000_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunResult {
     /// The violated guarantees; empty if all held.
-    pub breaches: Vec<Breach>,
+    pub breaches: Vec<InvariantViolation>,
     /// A hash of every message and logged event.
     pub hash: u64,
     /// Writes that were acknowledged.
@@ -42,7 +42,7 @@ pub struct RunResult {
 ///
 /// # Errors
 /// When a folder or a thread cannot be made.
-pub fn run_seed(seed: u64, rules: Rules) -> io::Result<RunResult> {
+pub fn run_seed(seed: u64, rules: InjectedBugs) -> io::Result<RunResult> {
     let simulated = std::thread::Builder::new()
         .name(String::from("world"))
         .stack_size(16 << 20)
@@ -55,13 +55,13 @@ pub fn run_seed(seed: u64, rules: Rules) -> io::Result<RunResult> {
         .unwrap_or_else(|_| Err(io::Error::other("the world ended in a panic")))
 }
 
-fn run(seed: u64, rules: Rules) -> io::Result<RunResult> {
-    let mut world = World::new(seed, rules)?;
+fn run(seed: u64, rules: InjectedBugs) -> io::Result<RunResult> {
+    let mut world = Simulation::new(seed, rules)?;
     while world.now_us() < FAULTS_US && !world.is_broken() {
         world.step()?;
     }
     if !world.is_broken() {
-        world.calm();
+        world.heal_all();
     }
     let calm_us = world.now_us();
     world.outside.history().stops = true;
@@ -72,7 +72,7 @@ fn run(seed: u64, rules: Rules) -> io::Result<RunResult> {
         }
         if world.now_us() - calm_us > RECOVERY_US {
             let state = world.state();
-            world.stage.scene().breach(Breach::Stuck(state));
+            world.stage.scene().breach(InvariantViolation::Stuck(state));
             break;
         }
         // Advance several time steps at once: checking whether the replicas have converged is too costly to do at every step.
@@ -96,7 +96,7 @@ fn run(seed: u64, rules: Rules) -> io::Result<RunResult> {
     Ok(report(&world, recovered_ms))
 }
 
-fn report(world: &World, recovered_ms: u64) -> RunResult {
+fn report(world: &Simulation, recovered_ms: u64) -> RunResult {
     let scene = world.stage.scene();
     let history = world.outside.history();
     let observed = world.observed.lock().expect("no holder panics");

@@ -3,34 +3,34 @@
 use std::collections::BTreeMap;
 
 use quorate_dynamo_lang::AttributeValue;
-use quorate_dynamo_store::{HashRange, IndexRef, ScanPlan, Wanted};
+use quorate_dynamo_store::{HashRange, IndexRef, PageReadOptions, ScanPlan};
 use quorate_oracle::linearizability::check_linearizability;
 
-use crate::catalog::Placement;
+use crate::catalog::PartitionPlacement;
 use crate::client::WriteOutcome;
-use crate::observe::{Breach, Chain};
-use crate::site::Site;
-use crate::world::World;
+use crate::invariants::{AppliedCommandHash, InvariantViolation};
+use crate::node_process::NodeProcess;
+use crate::simulation::Simulation;
 
-impl World {
+impl Simulation {
     /// Whether a violation has already been found.
     pub(crate) fn is_broken(&self) -> bool {
         !self.stage.scene().breaches.is_empty()
     }
 
-    fn placements(&self) -> BTreeMap<u64, Placement> {
+    fn placements(&self) -> BTreeMap<u64, PartitionPlacement> {
         let catalog = self.catalog.lock().expect("no holder panics");
         catalog.partitions.clone()
     }
 
-    fn site(&self, node: usize) -> Option<&Site> {
+    fn site(&self, node: usize) -> Option<&NodeProcess> {
         self.nodes[node]
             .incarnation
             .as_ref()
             .map(|incarnation| &*incarnation.site)
     }
 
-    fn progress(&self, number: u64, node: usize) -> Option<(u64, Chain)> {
+    fn progress(&self, number: u64, node: usize) -> Option<(u64, AppliedCommandHash)> {
         let site = self.site(node)?;
         let applied = site.replica(number)?.group().applied_index();
         Some((applied, site.items.chain(number)))
@@ -82,12 +82,17 @@ impl World {
     /// Runs the final checks on the simulation's recorded operations and its replicas.
     pub(crate) fn verify(&mut self) {
         let verdict = check_linearizability(&self.outside.history().operations);
-        let mut breaches: Vec<Breach> = verdict
+        let mut breaches: Vec<InvariantViolation> = verdict
             .violations
             .into_iter()
-            .map(|operation| Breach::NotLinearizable(Box::new(operation)))
+            .map(|operation| InvariantViolation::NotLinearizable(Box::new(operation)))
             .collect();
-        breaches.extend(verdict.undecided.into_iter().map(Breach::Undecided));
+        breaches.extend(
+            verdict
+                .undecided
+                .into_iter()
+                .map(InvariantViolation::Undecided),
+        );
         if !self.is_broken() {
             breaches.extend(self.verify_counted());
             breaches.extend(self.verify_places());
@@ -99,15 +104,17 @@ impl World {
         }
     }
 
-    fn verify_counted(&self) -> Vec<Breach> {
+    fn verify_counted(&self) -> Vec<InvariantViolation> {
         let history = self.outside.history();
         let mut breaches = Vec::new();
         for (key, fate) in &history.uniques {
             match (fate, history.found.get(key)) {
                 (WriteOutcome::Done, Some(false) | None) => {
-                    breaches.push(Breach::Lost(key.clone()))
+                    breaches.push(InvariantViolation::Lost(key.clone()))
                 }
-                (WriteOutcome::NotDone, Some(true)) => breaches.push(Breach::Undead(key.clone())),
+                (WriteOutcome::NotDone, Some(true)) => {
+                    breaches.push(InvariantViolation::Undead(key.clone()))
+                }
                 _ => {}
             }
         }
@@ -116,7 +123,7 @@ impl World {
             let within = (*added, added + unknown);
             if final_value < within.0 || final_value > within.1 {
                 let key = key.clone();
-                breaches.push(Breach::Miscounted {
+                breaches.push(InvariantViolation::Miscounted {
                     key,
                     final_value,
                     within,
@@ -127,7 +134,7 @@ impl World {
     }
 
     /// Checks that each item is in exactly one partition, whose hash range includes it.
-    fn verify_places(&self) -> Vec<Breach> {
+    fn verify_places(&self) -> Vec<InvariantViolation> {
         let mut breaches = Vec::new();
         let mut seen = BTreeMap::new();
         for (number, placement) in self.placements() {
@@ -139,13 +146,15 @@ impl World {
                 index: IndexRef::Table,
                 range: HashRange::ALL,
                 start: None,
-                wanted: Wanted::default(),
+                wanted: PageReadOptions::default(),
             };
             let partition = replica.partition();
             let items = match partition.scan(&everything) {
                 Ok(page) => page.items,
                 Err(e) => {
-                    breaches.push(Breach::Stuck(format!("partition {number}: {e}")));
+                    breaches.push(InvariantViolation::Stuck(format!(
+                        "partition {number}: {e}"
+                    )));
                     continue;
                 }
             };
@@ -157,7 +166,7 @@ impl World {
                     .key(&item)
                     .is_ok_and(|key| placement.range.contains(key.position()));
                 if !inside || seen.insert(key.to_string(), number).is_some() {
-                    breaches.push(Breach::Misplaced(key.to_string()));
+                    breaches.push(InvariantViolation::Misplaced(key.to_string()));
                 }
             }
         }
@@ -165,7 +174,7 @@ impl World {
     }
 
     /// Checks that each partition's replicas have identical contents.
-    fn verify_replicas(&self) -> Vec<Breach> {
+    fn verify_replicas(&self) -> Vec<InvariantViolation> {
         let mut breaches = Vec::new();
         for (number, placement) in self.placements() {
             let mut first: Option<(usize, Vec<u8>)> = None;
@@ -175,7 +184,9 @@ impl World {
                 };
                 let mut bytes = Vec::new();
                 if let Err(e) = replica.partition().write_snapshot(&mut bytes) {
-                    breaches.push(Breach::Stuck(format!("partition {number}: {e}")));
+                    breaches.push(InvariantViolation::Stuck(format!(
+                        "partition {number}: {e}"
+                    )));
                 }
                 match &first {
                     None => first = Some((*node, bytes)),
@@ -187,7 +198,7 @@ impl World {
                             others.len(),
                             bytes.len()
                         ));
-                        breaches.push(Breach::Unequal {
+                        breaches.push(InvariantViolation::Unequal {
                             partition: number,
                             nodes: (*other, *node),
                         });

@@ -6,7 +6,7 @@
 
 use std::process::{Child, Command, Stdio};
 
-use quorate_replica_simulator::{Rules, run_seed};
+use quorate_replica_simulator::{InjectedBugs, run_seed};
 
 /// The number of seeds that a test run uses by default.
 const SEEDS_DEFAULT: u64 = 40;
@@ -17,9 +17,9 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-fn rules(broken: &str) -> Rules {
+fn rules(broken: &str) -> InjectedBugs {
     let is = |name| broken == name;
-    Rules {
+    InjectedBugs {
         syncs_lie: is("syncs_lie"),
         commits_early: is("commits_early"),
         flushes_lie: is("flushes_lie"),

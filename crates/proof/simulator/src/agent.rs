@@ -4,17 +4,22 @@ use std::time::Duration;
 
 use quorate_base::Epoch;
 use quorate_rds::decide::member::{
-    CopyFacts, EngineFacts, Lineage, MemberFacts, MemberStep, UpstreamFacts, decide_member,
+    LogLineage, MemberStep, MemberStepInputs, ObservedDataState, ObservedEngineState,
+    UpstreamPrimary, decide_member,
 };
-use quorate_rds::decide::stream::{FreshCopy, StreamFacts, StreamStep, decide_stream};
-use quorate_rds::decide::sync::{SyncFacts, SyncStep, decide_sync};
-use quorate_rds::model::{Desired, MemberState, Role};
+use quorate_rds::decide::replication_stream::{
+    RecopyState, ReplicationStreamInputs, ReplicationStreamStep, decide_stream,
+};
+use quorate_rds::decide::sync_replication::{
+    SyncReplicationInputs, SyncReplicationStep, decide_sync,
+};
+use quorate_rds::model::{DesiredState, MemberState, TopologyRole};
 
-use crate::change::Change;
-use crate::effects::Effect;
-use crate::engine::{Exit, SyncName};
-use crate::record::{Database, ID, database, index_of, node_id};
-use crate::world::{Event, World};
+use crate::effects::AgentEffect;
+use crate::engine::{EngineExit, SyncStandby};
+use crate::record::{DatabaseRecord, ID, database, index_of, node_id};
+use crate::record_update::RecordUpdate;
+use crate::simulation::{Simulation, SimulationEvent};
 
 /// The agent's polling interval, as in `rds::agent`.
 const POLL_EVERY_MS: u64 = 500;
@@ -22,7 +27,7 @@ const STANDBY_LOSS_MS: u64 = 1_500;
 /// The replication lag, in writes, up to which a standby counts as caught up.
 const CAUGHT_UP_WRITES: usize = 40;
 
-impl World {
+impl Simulation {
     /// Schedules the agent's next poll after this many milliseconds, unless one is due earlier.
     pub(crate) fn wake(&mut self, node: usize, ms: u64) {
         let at = self.now + ms.max(1);
@@ -33,7 +38,7 @@ impl World {
         agent.inspect = Some(at);
         agent.poll_token += 1;
         let token = agent.poll_token;
-        self.after(ms, Event::Poll(node, token));
+        self.after(ms, SimulationEvent::Poll(node, token));
     }
 
     pub(crate) fn poll_due(&mut self, node: usize, token: u64) {
@@ -55,13 +60,17 @@ impl World {
             return;
         };
         let effects = match database.topology.role_of(&node_id(node)) {
-            _ if self.nodes[node].has_older_disk => vec![Effect::Change(Change::RolledBack)],
-            _ if self.nodes[node].has_short_log => vec![Effect::Change(Change::ShortLog)],
-            None => vec![Effect::Newest, Effect::Leave],
+            _ if self.nodes[node].has_older_disk => {
+                vec![AgentEffect::Change(RecordUpdate::RolledBack)]
+            }
+            _ if self.nodes[node].has_short_log => {
+                vec![AgentEffect::Change(RecordUpdate::ShortLog)]
+            }
+            None => vec![AgentEffect::Newest, AgentEffect::Leave],
             Some(role) => self.effects_of(node, &database, role),
         };
         if effects.is_empty()
-            || self.nodes[node].disk.data.is_none() && effects.contains(&Effect::Leave)
+            || self.nodes[node].disk.data.is_none() && effects.contains(&AgentEffect::Leave)
         {
             let pause = self.pick(50, POLL_EVERY_MS);
             self.wake(node, pause);
@@ -70,21 +79,21 @@ impl World {
         self.set_out(node, effects);
     }
 
-    fn set_out(&mut self, node: usize, effects: Vec<Effect>) {
+    fn set_out(&mut self, node: usize, effects: Vec<AgentEffect>) {
         let agent = &mut self.nodes[node].agent;
         agent.queue = effects.into();
         agent.busy = true;
         agent.attempts = 0;
         agent.turn += 1;
         let turn = agent.turn;
-        self.after(1, Event::Act(node, turn));
+        self.after(1, SimulationEvent::Act(node, turn));
     }
 
     fn notice_exit(&mut self, node: usize) {
         let state = &mut self.nodes[node];
         let there = state.engine.as_ref().map(|e| e.run);
         if state.agent.engine.is_some() && state.agent.engine != there {
-            state.agent.crashed = state.last_exit == Exit::Crashed;
+            state.agent.crashed = state.last_exit == EngineExit::Crashed;
             self.forget_engine(node);
         }
     }
@@ -100,7 +109,7 @@ impl World {
     }
 
     /// The node and epoch of the primary that a standby should replicate from, if it is available.
-    fn upstream(database: &Database) -> Option<(usize, UpstreamFacts)> {
+    fn upstream(database: &DatabaseRecord) -> Option<(usize, UpstreamPrimary)> {
         let topology = &database.topology;
         let address = topology
             .primary_member()?
@@ -109,29 +118,34 @@ impl World {
         let lineage = own(topology.epoch);
         Some((
             index_of(topology.primary.as_ref()?),
-            UpstreamFacts { address, lineage },
+            UpstreamPrimary { address, lineage },
         ))
     }
 
-    fn facts(&self, node: usize, database: &Database, role: Role) -> MemberFacts {
+    fn facts(
+        &self,
+        node: usize,
+        database: &DatabaseRecord,
+        role: TopologyRole,
+    ) -> MemberStepInputs {
         let topology = &database.topology;
         let state = &self.nodes[node];
         let incarnation = topology.members[&node_id(node)].incarnation;
         let whole = state.disk.data.is_some() && !state.disk.half_rewound;
         let copy = match state.disk.marker.filter(|_| whole) {
-            None => CopyFacts::None,
-            Some(marker) if marker.incarnation != incarnation => CopyFacts::Outdated,
-            Some(marker) if marker.led => CopyFacts::Led(own(Epoch(marker.epoch))),
-            Some(marker) => CopyFacts::Followed(own(Epoch(marker.epoch))),
+            None => ObservedDataState::None,
+            Some(marker) if marker.incarnation != incarnation => ObservedDataState::Outdated,
+            Some(marker) if marker.led => ObservedDataState::Led(own(Epoch(marker.epoch))),
+            Some(marker) => ObservedDataState::Followed(own(Epoch(marker.epoch))),
         };
         let engine = match &state.engine {
-            None => EngineFacts::Down,
-            Some(engine) if engine.leads => EngineFacts::Leads,
-            Some(_) => EngineFacts::Follows,
+            None => ObservedEngineState::Down,
+            Some(engine) if engine.leads => ObservedEngineState::Leads,
+            Some(_) => ObservedEngineState::Follows,
         };
-        let leads = role == Role::Primary;
-        MemberFacts {
-            desired: Desired::Running,
+        let leads = role == TopologyRole::Primary;
+        MemberStepInputs {
+            desired: DesiredState::Running,
             leads,
             own: own(topology.epoch),
             is_replica: false,
@@ -141,7 +155,7 @@ impl World {
             failed: topology.members[&node_id(node)].state == MemberState::Failed,
             behind: topology.is_behind(&node_id(node)),
             resumes: topology.resumes,
-            upstream: World::upstream(database)
+            upstream: Simulation::upstream(database)
                 .filter(|_| !leads)
                 .map(|(_, facts)| facts),
             copy,
@@ -152,31 +166,36 @@ impl World {
         }
     }
 
-    fn effects_of(&mut self, node: usize, database: &Database, role: Role) -> Vec<Effect> {
+    fn effects_of(
+        &mut self,
+        node: usize,
+        database: &DatabaseRecord,
+        role: TopologyRole,
+    ) -> Vec<AgentEffect> {
         let facts = self.facts(node, database, role);
         let known = database.topology.members[&node_id(node)].address.is_some();
-        if facts.engine != EngineFacts::Down && !known && !self.rules.write_address_once {
-            return vec![Effect::Change(Change::Address)];
+        if facts.engine != ObservedEngineState::Down && !known && !self.rules.write_address_once {
+            return vec![AgentEffect::Change(RecordUpdate::Address)];
         }
         let step = decide_member(&facts);
         let epoch = facts.own.epoch.0;
         let upstream =
-            World::upstream(database).map(|(index, facts)| (index, facts.lineage.epoch.0));
-        let building = Effect::Change(Change::State(MemberState::Building));
-        let running = Effect::Change(Change::State(MemberState::Running));
+            Simulation::upstream(database).map(|(index, facts)| (index, facts.lineage.epoch.0));
+        let building = AgentEffect::Change(RecordUpdate::State(MemberState::Building));
+        let running = AgentEffect::Change(RecordUpdate::State(MemberState::Running));
         let is_noted = database.topology.members[&node_id(node)].state == MemberState::Running;
         match step {
             MemberStep::Supervise if !is_noted => vec![running],
             MemberStep::Supervise if facts.leads => self.supervise_leader(node, database),
             MemberStep::Supervise => self.supervise_follower(node, database),
-            MemberStep::Stop => vec![Effect::StopEngine],
-            MemberStep::Remove => vec![Effect::StopEngine, Effect::RemoveData],
+            MemberStep::Stop => vec![AgentEffect::StopEngine],
+            MemberStep::Remove => vec![AgentEffect::StopEngine, AgentEffect::RemoveData],
             MemberStep::Initialize => {
                 vec![
                     building,
-                    Effect::RemoveData,
-                    Effect::InitData,
-                    Effect::Mark(epoch, true),
+                    AgentEffect::RemoveData,
+                    AgentEffect::InitData,
+                    AgentEffect::Mark(epoch, true),
                 ]
             }
             MemberStep::Copy(from) => {
@@ -185,90 +204,99 @@ impl World {
                 effects.extend(self.copy_afresh(index, from.lineage.epoch.0));
                 effects
             }
-            MemberStep::Turn(from) => vec![Effect::Mark(from.lineage.epoch.0, false)],
+            MemberStep::Turn(from) => vec![AgentEffect::Mark(from.lineage.epoch.0, false)],
             MemberStep::Realign(_) => self.realign(database),
-            MemberStep::StartLeader => self.start_leader(epoch),
+            MemberStep::StartLeader => self.start_primary(epoch),
             MemberStep::StartFollower(from) => {
                 let index = from.and(upstream).map(|(index, _)| index);
                 vec![
-                    Effect::LaunchFollower(index),
-                    Effect::Change(Change::Address),
+                    AgentEffect::LaunchFollower(index),
+                    AgentEffect::Change(RecordUpdate::Address),
                     running,
                 ]
             }
             MemberStep::Promote => vec![
-                Effect::Newest,
-                Effect::CheckPrimary(epoch),
-                Effect::Promote(epoch),
-                Effect::Mark(epoch, true),
+                AgentEffect::Newest,
+                AgentEffect::CheckPrimary(epoch),
+                AgentEffect::Promote(epoch),
+                AgentEffect::Mark(epoch, true),
             ],
-            MemberStep::ReportDown => vec![Effect::Change(Change::Down(epoch))],
+            MemberStep::ReportDown => vec![AgentEffect::Change(RecordUpdate::Down(epoch))],
             MemberStep::Lost(_) => {
-                let failed = Effect::Change(Change::State(MemberState::Failed));
-                let down = facts.in_sync.then_some(Effect::Change(Change::Down(epoch)));
+                let failed = AgentEffect::Change(RecordUpdate::State(MemberState::Failed));
+                let down = facts
+                    .in_sync
+                    .then_some(AgentEffect::Change(RecordUpdate::Down(epoch)));
                 std::iter::once(failed).chain(down).collect()
             }
-            MemberStep::Resume => vec![Effect::Mark(epoch, true)],
-            MemberStep::Rebuild => vec![Effect::Change(Change::Anew)],
+            MemberStep::Resume => vec![AgentEffect::Mark(epoch, true)],
+            MemberStep::Rebuild => vec![AgentEffect::Change(RecordUpdate::Anew)],
             MemberStep::Found => vec![building],
             MemberStep::Wait(_) | MemberStep::Upgrade => Vec::new(),
         }
     }
 
-    fn start_leader(&self, epoch: u64) -> Vec<Effect> {
+    fn start_primary(&self, epoch: u64) -> Vec<AgentEffect> {
         let claim = if self.rules.waits_late && !self.rules.trust_first_commits {
-            Effect::Change(Change::NotInSync(epoch))
+            AgentEffect::Change(RecordUpdate::NotInSync(epoch))
         } else if self.rules.start_without_claim {
-            Effect::Newest
+            AgentEffect::Newest
         } else {
-            Effect::Change(Change::Claim)
+            AgentEffect::Change(RecordUpdate::Claim)
         };
         vec![
             claim,
-            Effect::CheckPrimary(epoch),
-            Effect::LaunchLeader(epoch),
-            Effect::Change(Change::Address),
+            AgentEffect::CheckPrimary(epoch),
+            AgentEffect::LaunchLeader(epoch),
+            AgentEffect::Change(RecordUpdate::Address),
         ]
     }
 
-    fn copy_afresh(&self, from: usize, epoch: u64) -> Vec<Effect> {
+    fn copy_afresh(&self, from: usize, epoch: u64) -> Vec<AgentEffect> {
         let copy = [
-            Effect::Copy(from),
-            Effect::StopEngine,
-            Effect::Change(Change::Anew),
-            Effect::TakeFresh(epoch),
+            AgentEffect::Copy(from),
+            AgentEffect::StopEngine,
+            AgentEffect::Change(RecordUpdate::Anew),
+            AgentEffect::TakeFresh(epoch),
         ];
-        let first = self.rules.remove_before_copy.then_some(Effect::RemoveData);
+        let first = self
+            .rules
+            .remove_before_copy
+            .then_some(AgentEffect::RemoveData);
         first.into_iter().chain(copy).collect()
     }
 
-    fn realign(&mut self, database: &Database) -> Vec<Effect> {
-        let Some((from, facts)) = World::upstream(database) else {
+    fn realign(&mut self, database: &DatabaseRecord) -> Vec<AgentEffect> {
+        let Some((from, facts)) = Simulation::upstream(database) else {
             return Vec::new();
         };
         vec![
-            Effect::StopEngine,
-            Effect::Change(Change::State(MemberState::Building)),
-            Effect::Rewind(from),
-            Effect::Mark(facts.lineage.epoch.0, false),
+            AgentEffect::StopEngine,
+            AgentEffect::Change(RecordUpdate::State(MemberState::Building)),
+            AgentEffect::Rewind(from),
+            AgentEffect::Mark(facts.lineage.epoch.0, false),
         ]
     }
 
-    fn supervise_leader(&mut self, node: usize, database: &Database) -> Vec<Effect> {
+    fn supervise_leader(&mut self, node: usize, database: &DatabaseRecord) -> Vec<AgentEffect> {
         let topology = &database.topology;
         let epoch = topology.epoch.0;
         self.nodes[node].agent.engine = self.nodes[node].engine.as_ref().map(|e| e.run);
         if !topology.is_serving() {
-            return vec![Effect::Change(Change::Serving(epoch))];
+            return vec![AgentEffect::Change(RecordUpdate::Serving(epoch))];
         }
         if !topology.is_followable() {
-            return vec![Effect::Change(Change::Followable(epoch))];
+            return vec![AgentEffect::Change(RecordUpdate::Followable(epoch))];
         }
-        self.keep_in_step(node, database)
+        self.reconcile_sync_standby(node, database)
     }
 
-    /// Decides whether the primary starts or stops waiting for its standby. Models `SyncWatch::see` and `Member::keep_in_step`.
-    fn keep_in_step(&mut self, node: usize, database: &Database) -> Vec<Effect> {
+    /// Decides whether the primary starts or stops waiting for its standby. Models `SyncStandbyTracker::update_view` and `Member::reconcile_sync_standby`.
+    fn reconcile_sync_standby(
+        &mut self,
+        node: usize,
+        database: &DatabaseRecord,
+    ) -> Vec<AgentEffect> {
         let now = self.now;
         let rules = self.rules;
         let topology = &database.topology;
@@ -287,7 +315,7 @@ impl World {
         agent.seen_flushed = flushed.or(agent.seen_flushed);
         let silent_ms = agent.well_at.map_or(0, |at| now - at);
         let waits_for_another = agent.waits_for.is_some() && agent.waits_for != standby;
-        let facts = SyncFacts {
+        let facts = SyncReplicationInputs {
             in_sync: topology.in_sync,
             declared: agent.promised,
             waits: agent.waits_for.is_some(),
@@ -296,66 +324,71 @@ impl World {
             lost: silent_ms >= STANDBY_LOSS_MS || waits_for_another && !rules.wait_for_any,
         };
         let step = decide_sync(facts);
-        if let (SyncStep::StartWaiting, Some((standby, _))) = (step, standby)
-            && self.unlucky(150)
+        if let (SyncReplicationStep::StartWaiting, Some((standby, _))) = (step, standby)
+            && self.should_inject_fault(150)
         {
-            let held_up = self.ambush_barrier(node, standby);
-            return vec![Effect::HeldUp(held_up)];
+            let held_up = self.inject_before_sync_enabled(node, standby);
+            return vec![AgentEffect::HeldUp(held_up)];
         }
         self.sync_effects(step, standby, topology.epoch.0)
     }
 
     fn sync_effects(
         &self,
-        step: SyncStep,
+        step: SyncReplicationStep,
         standby: Option<(usize, u32)>,
         epoch: u64,
-    ) -> Vec<Effect> {
+    ) -> Vec<AgentEffect> {
         let rules = self.rules;
         let stop = [
-            Effect::Name(None),
-            Effect::AwaitRelease,
-            Effect::Waits(None),
-            Effect::Fence(false),
+            AgentEffect::Name(None),
+            AgentEffect::AwaitRelease,
+            AgentEffect::Waits(None),
+            AgentEffect::Fence(false),
         ];
-        let deny = [Effect::Change(Change::NotInSync(epoch)), Effect::Denied];
+        let deny = [
+            AgentEffect::Change(RecordUpdate::NotInSync(epoch)),
+            AgentEffect::Denied,
+        ];
         match (step, standby) {
-            (SyncStep::StartWaiting, Some(standby)) if rules.no_barrier => vec![
-                Effect::Fence(true),
-                Effect::Name(Some(SyncName::Standby(standby.0))),
-                Effect::Waits(Some(standby)),
+            (SyncReplicationStep::StartWaiting, Some(standby)) if rules.no_barrier => vec![
+                AgentEffect::Fence(true),
+                AgentEffect::Name(Some(SyncStandby::Standby(standby.0))),
+                AgentEffect::Waits(Some(standby)),
             ],
-            (SyncStep::StartWaiting, Some(standby)) => vec![
-                Effect::Fence(true),
-                Effect::AwaitStream(standby.0),
-                Effect::Name(Some(SyncName::Nobody)),
-                Effect::AwaitSwitch,
-                Effect::NoteBarrier,
-                Effect::Name(Some(SyncName::Standby(standby.0))),
-                Effect::AwaitBarrier(standby.0),
-                Effect::Waits(Some(standby)),
+            (SyncReplicationStep::StartWaiting, Some(standby)) => vec![
+                AgentEffect::Fence(true),
+                AgentEffect::AwaitStream(standby.0),
+                AgentEffect::Name(Some(SyncStandby::Nobody)),
+                AgentEffect::AwaitSwitch,
+                AgentEffect::NoteBarrier,
+                AgentEffect::Name(Some(SyncStandby::Standby(standby.0))),
+                AgentEffect::AwaitBarrier(standby.0),
+                AgentEffect::Waits(Some(standby)),
             ],
-            (SyncStep::DeclareInSync, Some(standby)) if rules.forget_unknown_declaration => {
-                vec![Effect::Change(Change::InSync(epoch, standby))]
+            (SyncReplicationStep::DeclareInSync, Some(standby))
+                if rules.forget_unknown_declaration =>
+            {
+                vec![AgentEffect::Change(RecordUpdate::InSync(epoch, standby))]
             }
-            (SyncStep::DeclareInSync, Some(standby)) => {
+            (SyncReplicationStep::DeclareInSync, Some(standby)) => {
                 vec![
-                    Effect::Promised,
-                    Effect::Change(Change::InSync(epoch, standby)),
+                    AgentEffect::Promised,
+                    AgentEffect::Change(RecordUpdate::InSync(epoch, standby)),
                 ]
             }
-            (SyncStep::DeclareNotInSync, _) if rules.stop_before_declaring => {
+            (SyncReplicationStep::DeclareNotInSync, _) if rules.stop_before_declaring => {
                 stop.into_iter().chain(deny).collect()
             }
-            (SyncStep::DeclareNotInSync, _) => deny.into(),
-            (SyncStep::StopWaiting, _) => stop.into(),
+            (SyncReplicationStep::DeclareNotInSync, _) => deny.into(),
+            (SyncReplicationStep::StopWaiting, _) => stop.into(),
             _ => Vec::new(),
         }
     }
 
-    fn supervise_follower(&mut self, node: usize, database: &Database) -> Vec<Effect> {
+    fn supervise_follower(&mut self, node: usize, database: &DatabaseRecord) -> Vec<AgentEffect> {
         let now = self.now;
-        let upstream = World::upstream(database);
+        let upstream = Simulation::upstream(database);
         let state = &mut self.nodes[node];
         let Some(engine) = state.engine.as_mut() else {
             return Vec::new();
@@ -373,27 +406,27 @@ impl World {
             return vec![];
         }
         let since = *state.agent.silent_since.get_or_insert(now);
-        let step = decide_stream(StreamFacts {
+        let step = decide_stream(ReplicationStreamInputs {
             streams,
             has_upstream: upstream.is_some(),
             silent_for: Duration::from_millis(now - since),
-            fresh: FreshCopy::None,
+            fresh: RecopyState::None,
         });
-        let (StreamStep::Copy, Some((from, facts))) = (step, upstream) else {
+        let (ReplicationStreamStep::Copy, Some((from, facts))) = (step, upstream) else {
             return Vec::new();
         };
         let mut effects = self.copy_afresh(from, facts.lineage.epoch.0);
         // Check again before stopping the database engine: it keeps running while its data is copied afresh, and may have resumed
         // replication.
-        let made = effects.iter().position(|e| *e == Effect::StopEngine);
-        effects.insert(made.unwrap_or_default(), Effect::CheckSilent);
+        let made = effects.iter().position(|e| *e == AgentEffect::StopEngine);
+        effects.insert(made.unwrap_or_default(), AgentEffect::CheckSilent);
         effects
     }
 }
 
 /// The lineage of the simulated database at an epoch: the identifier of the replication history that a copy of its data continues.
-fn own(epoch: Epoch) -> Lineage {
-    Lineage {
+fn own(epoch: Epoch) -> LogLineage {
+    LogLineage {
         resource_id: ID.to_owned(),
         epoch,
     }

@@ -1,21 +1,21 @@
-//! The catalog: the product's `Store` behind a leader that moves. Raft itself is taken as given: one log, and a
+//! The catalog: the product's `CatalogStore` behind a leader that moves. Raft itself is taken as given: one log, and a
 //! proposal that was accepted may be answered late or not at all.
 
 use quorate_base::Revision;
-use quorate_control::{Outcome, SessionTable, Store, Txn};
+use quorate_control::{CatalogStore, SessionTable, Txn, TxnOutcome};
 use tokio::time::Instant;
 
-use crate::node::{Leading, Local};
-use crate::record::{Database, ID, NODES, database};
-use crate::world::{Event, Proposal, World};
+use crate::node::{CatalogLeaderState, NodeClockTime};
+use crate::record::{DatabaseRecord, ID, NODES, database};
+use crate::simulation::{CatalogProposal, Simulation, SimulationEvent};
 
 /// How long voters wait for a silent leader before they elect another.
 const ELECTION_TIMEOUT_MS: u64 = 500;
 
 /// The simulated catalog's committed state, and its Raft leader.
 #[derive(Debug, Default)]
-pub(crate) struct Region {
-    pub(crate) store: Store,
+pub(crate) struct SimulatedCatalog {
+    pub(crate) store: CatalogStore,
     pub(crate) leader: Option<usize>,
     pub(crate) term: u64,
     /// Since when the leader has no quorum.
@@ -23,10 +23,10 @@ pub(crate) struct Region {
     last_index: u64,
 }
 
-impl World {
+impl Simulation {
     pub(crate) fn found_catalog(&mut self) {
         self.elect(0);
-        let txn = Txn::new().insert(ID, &Database::placed());
+        let txn = Txn::new().insert(ID, &DatabaseRecord::placed());
         self.apply(&txn);
     }
 
@@ -50,7 +50,7 @@ impl World {
         self.region.last_index += 1;
         self.region.store.advance(Revision(self.region.last_index));
         let at = self.instant(self.nodes[node].local(self.now));
-        self.nodes[node].leading = Some(Leading {
+        self.nodes[node].leading = Some(CatalogLeaderState {
             term: self.region.term,
             table: SessionTable::new(self.lease, at),
             silent_since: [None; 3],
@@ -61,10 +61,10 @@ impl World {
     }
 
     pub(crate) fn election(&mut self) {
-        self.after(100, Event::Election);
+        self.after(100, SimulationEvent::Election);
         if self.leader().is_some() {
             self.region.failing_since = None;
-            if self.unlucky(3) {
+            if self.should_inject_fault(3) {
                 let node = self.pick(0, NODES as u64 - 1) as usize;
                 if self.region.leader != Some(node) && self.has_quorum(node) {
                     self.elect(node);
@@ -94,16 +94,16 @@ impl World {
     }
 
     /// Converts a time on a simulated node's clock to an `Instant`, which the table of node leases requires.
-    pub(crate) fn instant(&self, at: Local) -> Instant {
+    pub(crate) fn instant(&self, at: NodeClockTime) -> Instant {
         self.observed.origin + std::time::Duration::from_millis(at.0)
     }
 
     /// Delivers a proposal to the catalog, which commits it at once, late, or never.
-    pub(crate) fn propose(&mut self, proposal: Proposal) {
+    pub(crate) fn propose(&mut self, proposal: CatalogProposal) {
         let from = proposal.from;
         let Some(leader) = self.leader().filter(|leader| self.linked(from, *leader)) else {
             if self.now < proposal.until && self.nodes[from].boot == proposal.boot {
-                self.after(50, Event::Propose(proposal));
+                self.after(50, SimulationEvent::Propose(proposal));
             }
             return;
         };
@@ -112,10 +112,10 @@ impl World {
         {
             return;
         }
-        if self.unlucky(60) {
+        if self.should_inject_fault(60) {
             // Simulate a slow quorum: the proposal is in the leader's log, but commits after its caller has given up.
             let later = self.pick(100, 4_000);
-            self.after(later, Event::Propose(proposal));
+            self.after(later, SimulationEvent::Propose(proposal));
             return;
         }
         let outcome = self.apply(&proposal.txn);
@@ -123,27 +123,32 @@ impl World {
             return;
         }
         let answer = match proposal.turn {
-            Some(turn) => Event::Answered(from, turn, outcome, self.region.store.clone()),
-            None => Event::Decided(from),
+            Some(turn) => SimulationEvent::Answered(from, turn, outcome, self.region.store.clone()),
+            None => SimulationEvent::Decided(from),
         };
         self.send(leader, from, answer);
     }
 
-    fn apply(&mut self, txn: &Txn) -> Outcome {
+    fn apply(&mut self, txn: &Txn) -> TxnOutcome {
         let before = database(&self.region.store).map(|stored| stored.record);
         self.region.last_index += 1;
         let revision = Revision(self.region.last_index);
         let (outcome, _) = self.region.store.apply(revision, txn);
-        if matches!(outcome, Outcome::Committed(_)) {
+        if matches!(outcome, TxnOutcome::Committed(_)) {
             self.observe_commit(before.as_ref());
             for node in 0..NODES {
                 let delay = self.pick(1, 30);
-                if !self.unlucky(100) && self.leader().is_some_and(|l| self.linked(l, node)) {
-                    self.after(delay, Event::Watch(node, self.region.store.clone()));
+                if !self.should_inject_fault(100)
+                    && self.leader().is_some_and(|l| self.linked(l, node))
+                {
+                    self.after(
+                        delay,
+                        SimulationEvent::Watch(node, self.region.store.clone()),
+                    );
                 }
             }
             let delay = self.pick(1, 60);
-            self.after(delay, Event::Gateway(self.region.store.clone()));
+            self.after(delay, SimulationEvent::Gateway(self.region.store.clone()));
         }
         outcome
     }
@@ -156,13 +161,13 @@ impl World {
             self.send(
                 leader,
                 node,
-                Event::Newest(node, turn, self.region.store.clone()),
+                SimulationEvent::Newest(node, turn, self.region.store.clone()),
             );
         }
     }
 
     /// Updates a node's view of the catalog, unless the given state is older.
-    pub(crate) fn see(&mut self, node: usize, store: Store) -> bool {
+    pub(crate) fn update_view(&mut self, node: usize, store: CatalogStore) -> bool {
         let newer = store.revision() > self.nodes[node].view.revision()
             && !self.nodes[node].is_view_stalled;
         if newer {
@@ -171,13 +176,13 @@ impl World {
         newer
     }
 
-    pub(crate) fn watched(&mut self, node: usize, store: Store) {
-        if self.see(node, store) {
+    pub(crate) fn watched(&mut self, node: usize, store: CatalogStore) {
+        if self.update_view(node, store) {
             self.wake(node, 1);
         }
     }
 
-    pub(crate) fn gateway_sees(&mut self, store: Store) {
+    pub(crate) fn gateway_sees(&mut self, store: CatalogStore) {
         if store.revision() > self.gateway.revision() {
             self.gateway = store;
         }

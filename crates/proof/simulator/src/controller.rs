@@ -2,14 +2,16 @@
 //! its view.
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{Stored, Txn};
-use quorate_rds::decide::failover::{FailoverDecision, FailoverFacts, decide_failover};
-use quorate_rds::decide::placement::{NodeFacts, decide_placement};
-use quorate_rds::decide::second::{SecondFacts, SecondStep, decide_second};
-use quorate_rds::model::{Desired, Order};
+use quorate_control::{StoredRecord, Txn};
+use quorate_rds::decide::failover::{FailoverDecision, FailoverInputs, decide_failover};
+use quorate_rds::decide::placement::{PlacementCandidate, decide_placement};
+use quorate_rds::decide::second_standby::{
+    SecondStandbyInputs, SecondStandbyStep, decide_second_standby,
+};
+use quorate_rds::model::{DesiredState, InstanceOperation};
 
-use crate::record::{Database, NODES, database, index_of, node_id};
-use crate::world::{Event, Proposal, World};
+use crate::record::{DatabaseRecord, NODES, database, index_of, node_id};
+use crate::simulation::{CatalogProposal, Simulation, SimulationEvent};
 
 /// Interval between the controller's polls.
 const POLL_EVERY_MS: u64 = 200;
@@ -18,9 +20,9 @@ const REPLACE_AFTER_MS: u64 = 6_000;
 /// Timeout for committing a controller's decision to the catalog.
 const COMMIT_TIMEOUT_MS: u64 = 1_500;
 
-impl World {
+impl Simulation {
     pub(crate) fn control(&mut self, node: usize) {
-        self.after(POLL_EVERY_MS, Event::Control(node));
+        self.after(POLL_EVERY_MS, SimulationEvent::Control(node));
         if !self.nodes[node].up {
             return;
         }
@@ -57,7 +59,7 @@ impl World {
         if let Some(leading) = self.nodes[node].leading.as_mut() {
             leading.busy_until = now + COMMIT_TIMEOUT_MS;
         }
-        let proposal = Proposal {
+        let proposal = CatalogProposal {
             from: node,
             boot: self.nodes[node].boot,
             txn: Txn::new().replace(&stored, &record),
@@ -66,7 +68,7 @@ impl World {
             until: now + COMMIT_TIMEOUT_MS,
         };
         let delay = self.pick(1, 10);
-        self.after(delay, Event::Propose(proposal));
+        self.after(delay, SimulationEvent::Propose(proposal));
     }
 
     pub(crate) fn decided(&mut self, node: usize) {
@@ -77,9 +79,9 @@ impl World {
 
     fn plan_failover(
         &mut self,
-        stored: &Stored<Database>,
+        stored: &StoredRecord<DatabaseRecord>,
         alive: [bool; NODES],
-    ) -> Option<Database> {
+    ) -> Option<DatabaseRecord> {
         let database = &stored.record;
         if let Some(node) = database.topology.better_predecessor() {
             let mut record = database.clone();
@@ -89,9 +91,9 @@ impl World {
         let mut seen = database.topology.clone();
         seen.in_sync |= self.rules.promote_unsynced;
         let is_alive = |node| alive[index_of(node)];
-        let decision = decide_failover(&FailoverFacts {
+        let decision = decide_failover(&FailoverInputs {
             topology: &seen,
-            desired: Desired::Running,
+            desired: DesiredState::Running,
             // Ignore a requested failover to a Multi-AZ DB cluster's asynchronous standby, until that has become the synchronous
             // standby.
             order: database.order.as_ref().filter(|_| !database.names_second),
@@ -109,7 +111,7 @@ impl World {
                 record.topology.in_sync |= self.rules.promote_unsynced;
                 let now = UnixMillis(self.now);
                 record.topology.promote(&to, reason, now);
-                if record.order == Some(Order::RebootWithFailover) {
+                if record.order == Some(InstanceOperation::RebootWithFailover) {
                     record.order = None;
                 }
                 record.names_second = false;
@@ -118,14 +120,18 @@ impl World {
         Some(record)
     }
 
-    /// Plans the second standby of a Multi-AZ DB cluster. Models `controller::second`.
-    fn plan_second(&mut self, stored: &Stored<Database>, alive: [bool; NODES]) -> Option<Database> {
+    /// Plans the second standby of a Multi-AZ DB cluster. Models `controller::second_standby`.
+    fn plan_second(
+        &mut self,
+        stored: &StoredRecord<DatabaseRecord>,
+        alive: [bool; NODES],
+    ) -> Option<DatabaseRecord> {
         if !self.rules.two_standbys {
             return None;
         }
         let topology = &stored.record.topology;
         let is_alive = |node: Option<&NodeId>| node.is_some_and(|node| alive[index_of(node)]);
-        let step = decide_second(&SecondFacts {
+        let step = decide_second_standby(&SecondStandbyInputs {
             topology,
             first_alive: is_alive(topology.standby().map(|(node, _)| node)),
             second_alive: is_alive(topology.second.as_ref()),
@@ -134,35 +140,35 @@ impl World {
         });
         let mut record = stored.record.clone();
         match step {
-            SecondStep::Exchange => {
+            SecondStandbyStep::Exchange => {
                 record.topology.exchange_standbys();
                 record.names_second = false;
             }
-            SecondStep::Place => {
+            SecondStandbyStep::Place => {
                 let free = |node: &NodeId| !topology.members.contains_key(node);
                 let node = (0..NODES).map(node_id).find(free)?;
                 let now = UnixMillis(self.now);
                 is_alive(Some(&node)).then(|| record.topology.place(&node, now))?;
                 record.topology.second = Some(node);
             }
-            SecondStep::Keep | SecondStep::Move => return None,
+            SecondStandbyStep::Keep | SecondStandbyStep::Move => return None,
         }
         Some(record)
     }
 
     fn plan_standby(
         &mut self,
-        stored: &Stored<Database>,
+        stored: &StoredRecord<DatabaseRecord>,
         alive: [bool; NODES],
         silent_since: [Option<u64>; NODES],
-    ) -> Option<Database> {
+    ) -> Option<DatabaseRecord> {
         let topology = &stored.record.topology;
         let primary = topology.primary.as_ref()?;
         if topology.in_sync || !topology.is_serving() || topology.is_primary_behind() {
             return None;
         }
-        let places: Vec<NodeFacts> = (0..NODES)
-            .map(|index| NodeFacts {
+        let places: Vec<PlacementCandidate> = (0..NODES)
+            .map(|index| PlacementCandidate {
                 node: node_id(index),
                 alive: alive[index],
                 has_engine: true,

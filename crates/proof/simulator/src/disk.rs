@@ -5,7 +5,7 @@
 
 /// One database copy's simulated WAL: the writes in order, and the timelines that they were written on.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Data {
+pub(crate) struct SimulatedWal {
     pub(crate) log: Vec<u64>,
     /// The copy's timelines, oldest first. Each has its number, and the log position at which it begins.
     pub(crate) history: Vec<(u32, usize)>,
@@ -13,7 +13,7 @@ pub(crate) struct Data {
 
 /// The marker file that records the state of a database copy. Models `MemberMarker`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Marker {
+pub(crate) struct CopyMarkerFile {
     pub(crate) incarnation: u32,
     pub(crate) epoch: u64,
     pub(crate) led: bool,
@@ -21,18 +21,18 @@ pub(crate) struct Marker {
 
 /// A node's folder for the database.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Disk {
-    pub(crate) data: Option<Data>,
+pub(crate) struct SimulatedDisk {
+    pub(crate) data: Option<SimulatedWal>,
     pub(crate) half_rewound: bool,
-    pub(crate) marker: Option<Marker>,
+    pub(crate) marker: Option<CopyMarkerFile>,
     /// A complete new copy of the simulated database, which is to replace the disk's current copy.
-    pub(crate) fresh: Option<Data>,
+    pub(crate) fresh: Option<SimulatedWal>,
 }
 
-impl Disk {
+impl SimulatedDisk {
     /// Whether the disk holds a complete database copy with data.
     pub(crate) fn is_complete(&self) -> bool {
-        let has_writes = |data: &Data| !data.log.is_empty();
+        let has_writes = |data: &SimulatedWal| !data.log.is_empty();
         !self.half_rewound && self.data.as_ref().is_some_and(has_writes)
     }
 
@@ -43,9 +43,9 @@ impl Disk {
     }
 }
 
-impl Data {
-    pub(crate) fn empty() -> Data {
-        Data {
+impl SimulatedWal {
+    pub(crate) fn empty() -> SimulatedWal {
+        SimulatedWal {
             log: Vec::new(),
             history: vec![(1, 0)],
         }
@@ -75,13 +75,13 @@ impl Data {
 
     /// Whether a replica with the data `follower` can stream from this copy. Its timeline must be an ancestor of this copy's or the
     /// same, and it must not be past the fork.
-    pub(crate) fn can_feed(&self, follower: &Data) -> bool {
+    pub(crate) fn can_feed(&self, follower: &SimulatedWal) -> bool {
         self.end_of(follower.timeline())
             .is_some_and(|end| follower.log.len() <= end)
     }
 
     /// Whether `pg_rewind` would rewind this copy against `source`. Like the tool, it compares timelines and not contents.
-    pub(crate) fn needs_rewind(&self, source: &Data) -> bool {
+    pub(crate) fn needs_rewind(&self, source: &SimulatedWal) -> bool {
         self.timeline() != source.timeline() && !source.can_feed(self)
     }
 }
@@ -90,8 +90,8 @@ impl Data {
 mod tests {
     use super::*;
 
-    fn data(log: &[u64], history: &[(u32, usize)]) -> Data {
-        Data {
+    fn data(log: &[u64], history: &[(u32, usize)]) -> SimulatedWal {
+        SimulatedWal {
             log: log.to_vec(),
             history: history.to_vec(),
         }

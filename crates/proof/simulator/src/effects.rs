@@ -1,17 +1,17 @@
 //! An agent's actions on its disk, its engine and the catalog, one effect at a time: a node can die between any two.
 
 use quorate_base::Epoch;
-use quorate_rds::decide::stream::{
-    FreshCopy, STREAM_TIMEOUT, StreamFacts, StreamStep, decide_stream,
+use quorate_rds::decide::replication_stream::{
+    RecopyState, ReplicationStreamInputs, ReplicationStreamStep, STREAM_TIMEOUT, decide_stream,
 };
-use quorate_rds::model::Role;
+use quorate_rds::model::TopologyRole;
 
-use crate::change::Change;
-use crate::disk::{Data, Marker};
-use crate::engine::{Engine, Exit, SyncName};
-use crate::observe::Breach;
+use crate::disk::{CopyMarkerFile, SimulatedWal};
+use crate::engine::{EngineExit, SimulatedEngine, SyncStandby};
+use crate::invariants::InvariantViolation;
 use crate::record::{database, node_id};
-use crate::world::{Event, World};
+use crate::record_update::RecordUpdate;
+use crate::simulation::{Simulation, SimulationEvent};
 
 /// How long a node's agent waits for its database engine in one action, such as enabling synchronous replication.
 const BARRIER_TIMEOUT_MS: u64 = 10_000;
@@ -22,12 +22,12 @@ const RETRY_MS: u64 = 200;
 
 /// One atomic action of an agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Effect {
+pub(crate) enum AgentEffect {
     /// The node's agent stalls for this many milliseconds, as when its disk is slow.
     HeldUp(u64),
     /// Refreshes the agent's catalog view to the latest committed state.
     Newest,
-    Change(Change),
+    Change(RecordUpdate),
     /// The agent continues only if the latest catalog state says that its node is the primary at this epoch.
     CheckPrimary(u64),
     /// Removes this node's database copy, if the latest catalog state no longer needs it.
@@ -49,7 +49,7 @@ pub(crate) enum Effect {
     LaunchFollower(Option<usize>),
     Promote(u64),
     Fence(bool),
-    Name(Option<SyncName>),
+    Name(Option<SyncStandby>),
     AwaitStream(usize),
     AwaitSwitch,
     NoteBarrier,
@@ -61,7 +61,7 @@ pub(crate) enum Effect {
 }
 
 /// The outcome of one atomic action of a node's agent.
-enum Ended {
+enum EffectOutcome {
     /// The agent's action is done; its next one runs after this many milliseconds.
     Next(u64),
     /// The agent retries the same action shortly, because a condition does not hold yet.
@@ -72,7 +72,7 @@ enum Ended {
     Failed,
 }
 
-impl World {
+impl Simulation {
     pub(crate) fn act(&mut self, node: usize, turn: u64) {
         if self.nodes[node].agent.turn != turn {
             return;
@@ -83,21 +83,21 @@ impl World {
             return;
         };
         match self.perform(node, turn, effect) {
-            Ended::Next(ms) => {
+            EffectOutcome::Next(ms) => {
                 self.nodes[node].agent.attempts = 0;
                 self.nodes[node].agent.queue.pop_front();
-                self.after(ms, Event::Act(node, turn));
+                self.after(ms, SimulationEvent::Act(node, turn));
             }
-            Ended::Again => {
+            EffectOutcome::Again => {
                 self.nodes[node].agent.attempts += 1;
                 if u64::from(self.nodes[node].agent.attempts) * 20 > BARRIER_TIMEOUT_MS {
                     self.abandon(node);
                 } else {
-                    self.after(20, Event::Act(node, turn));
+                    self.after(20, SimulationEvent::Act(node, turn));
                 }
             }
-            Ended::Await => self.after(PATIENCE_MS, Event::GiveUp(node, turn)),
-            Ended::Failed => self.abandon(node),
+            EffectOutcome::Await => self.after(PATIENCE_MS, SimulationEvent::GiveUp(node, turn)),
+            EffectOutcome::Failed => self.abandon(node),
         }
     }
 
@@ -108,15 +108,15 @@ impl World {
         let in_barrier = agent
             .queue
             .iter()
-            .any(|e| matches!(e, Effect::AwaitBarrier(_)));
+            .any(|e| matches!(e, AgentEffect::AwaitBarrier(_)));
         agent.queue.clear();
         agent.busy = false;
         agent.turn += 1;
         let named = agent
             .waits_for
-            .map(|(standby, _)| SyncName::Standby(standby));
+            .map(|(standby, _)| SyncStandby::Standby(standby));
         if in_barrier {
-            self.name(node, named);
+            self.set_sync_standby(node, named);
         }
         self.wake(node, RETRY_MS);
     }
@@ -127,139 +127,144 @@ impl World {
         }
     }
 
-    fn perform(&mut self, node: usize, turn: u64, effect: Effect) -> Ended {
+    fn perform(&mut self, node: usize, turn: u64, effect: AgentEffect) -> EffectOutcome {
         match effect {
-            Effect::HeldUp(ms) => Ended::Next(ms),
-            Effect::Newest | Effect::Change(_) => {
+            AgentEffect::HeldUp(ms) => EffectOutcome::Next(ms),
+            AgentEffect::Newest | AgentEffect::Change(_) => {
                 if let Some(leader) = self.region.leader {
                     let boot = self.nodes[node].boot;
-                    self.send(node, leader, Event::AskNewest(node, boot, turn));
+                    self.send(node, leader, SimulationEvent::AskNewest(node, boot, turn));
                 }
-                Ended::Await
+                EffectOutcome::Await
             }
-            Effect::CheckPrimary(epoch) => self.check_primary(node, epoch),
-            Effect::Leave => self.leave(node),
-            Effect::StopEngine => {
-                self.nodes[node].end_engine(Exit::Killed);
+            AgentEffect::CheckPrimary(epoch) => self.check_primary(node, epoch),
+            AgentEffect::Leave => self.leave(node),
+            AgentEffect::StopEngine => {
+                self.nodes[node].end_engine(EngineExit::Killed);
                 self.forget_engine(node);
-                Ended::Next(20)
+                EffectOutcome::Next(20)
             }
-            Effect::RemoveData | Effect::InitData | Effect::Mark(..) | Effect::TakeFresh(_) => {
-                self.on_disk(node, effect)
+            AgentEffect::RemoveData
+            | AgentEffect::InitData
+            | AgentEffect::Mark(..)
+            | AgentEffect::TakeFresh(_) => self.on_disk(node, effect),
+            AgentEffect::CheckSilent => self.check_silent(node),
+            AgentEffect::Copy(from)
+            | AgentEffect::FinishCopy(from)
+            | AgentEffect::Rewind(from)
+            | AgentEffect::FinishRewind(from) => self.align(node, effect, from),
+            AgentEffect::LaunchLeader(epoch) => self.launch_leader(node, epoch),
+            AgentEffect::LaunchFollower(upstream) => {
+                self.launch(node, SimulatedEngine::new(0, false, 0, upstream))
             }
-            Effect::CheckSilent => self.check_silent(node),
-            Effect::Copy(from)
-            | Effect::FinishCopy(from)
-            | Effect::Rewind(from)
-            | Effect::FinishRewind(from) => self.align(node, effect, from),
-            Effect::LaunchLeader(epoch) => self.launch_leader(node, epoch),
-            Effect::LaunchFollower(upstream) => {
-                self.launch(node, Engine::new(0, false, 0, upstream))
-            }
-            Effect::Promote(epoch) => self.promote(node, epoch),
-            Effect::Waits(waits_for) => {
+            AgentEffect::Promote(epoch) => self.promote(node, epoch),
+            AgentEffect::Waits(waits_for) => {
                 self.nodes[node].agent.waits_for = waits_for;
-                Ended::Next(1)
+                EffectOutcome::Next(1)
             }
-            Effect::Promised | Effect::Denied => {
-                self.nodes[node].agent.promised = effect == Effect::Promised;
-                Ended::Next(1)
+            AgentEffect::Promised | AgentEffect::Denied => {
+                self.nodes[node].agent.promised = effect == AgentEffect::Promised;
+                EffectOutcome::Next(1)
             }
             _ => self.on_engine(node, effect),
         }
     }
 
-    fn check_primary(&mut self, node: usize, epoch: u64) -> Ended {
+    fn check_primary(&mut self, node: usize, epoch: u64) -> EffectOutcome {
         let topology = database(&self.nodes[node].view).map(|d| d.record.topology);
         let still = topology.is_some_and(|t| {
             t.epoch == Epoch(epoch) && t.primary == Some(node_id(node)) && !t.primary_down
         });
-        if still { Ended::Next(1) } else { Ended::Failed }
+        if still {
+            EffectOutcome::Next(1)
+        } else {
+            EffectOutcome::Failed
+        }
     }
 
-    fn leave(&mut self, node: usize) -> Ended {
+    fn leave(&mut self, node: usize) -> EffectOutcome {
         let wanted = database(&self.nodes[node].view)
             .is_some_and(|d| d.record.topology.members.contains_key(&node_id(node)));
         if wanted {
-            return Ended::Failed;
+            return EffectOutcome::Failed;
         }
-        self.nodes[node].end_engine(Exit::Killed);
+        self.nodes[node].end_engine(EngineExit::Killed);
         self.forget_engine(node);
         let in_sync = database(&self.nodes[node].view).is_some_and(|d| d.record.topology.in_sync);
         if !in_sync && !self.rules.leave_at_once {
-            return Ended::Failed;
+            return EffectOutcome::Failed;
         }
         let was_complete = self.nodes[node].disk.is_complete();
-        self.nodes[node].disk = crate::disk::Disk::default();
+        self.nodes[node].disk = crate::disk::SimulatedDisk::default();
         let others = self.nodes.iter().filter(|other| other.disk.is_complete());
         if was_complete && others.count() < 2 {
             self.thrown_away(node);
         }
-        Ended::Next(5)
+        EffectOutcome::Next(5)
     }
 
     fn thrown_away(&mut self, node: usize) {
         let node = node_id(node).to_string();
-        self.breach(Breach::ThrownAway { node });
+        self.breach(InvariantViolation::ThrownAway { node });
     }
 
-    fn check_silent(&mut self, node: usize) -> Ended {
+    fn check_silent(&mut self, node: usize) -> EffectOutcome {
         let Some(engine) = &self.nodes[node].engine else {
-            return Ended::Failed;
+            return EffectOutcome::Failed;
         };
-        let step = decide_stream(StreamFacts {
+        let step = decide_stream(ReplicationStreamInputs {
             streams: engine.connection.is_some(),
             has_upstream: engine.upstream.is_some(),
             silent_for: STREAM_TIMEOUT,
-            fresh: FreshCopy::Whole,
+            fresh: RecopyState::Whole,
         });
-        if step == StreamStep::Take {
-            return Ended::Next(1);
+        if step == ReplicationStreamStep::Take {
+            return EffectOutcome::Next(1);
         }
         self.nodes[node].disk.fresh = None;
-        Ended::Failed
+        EffectOutcome::Failed
     }
 
     /// Replaces a standby's data with the fresh copy, like `Member::take_fresh`. Fails if the standby is promotable or was
     /// promoted.
-    fn take_fresh(&mut self, node: usize, epoch: u64) -> Ended {
+    fn take_fresh(&mut self, node: usize, epoch: u64) -> EffectOutcome {
         let topology = database(&self.nodes[node].view).map(|d| d.record.topology);
         let own = node_id(node);
-        let topology =
-            topology.filter(|t| !t.is_promotable(&own) && t.role_of(&own) == Some(Role::Standby));
+        let topology = topology
+            .filter(|t| !t.is_promotable(&own) && t.role_of(&own) == Some(TopologyRole::Standby));
         let member = topology.and_then(|t| t.members.get(&own).cloned());
         let disk = &mut self.nodes[node].disk;
         let (Some(fresh), Some(member)) = (disk.fresh.take(), member) else {
-            return Ended::Failed;
+            return EffectOutcome::Failed;
         };
         disk.data = Some(fresh);
         disk.half_rewound = false;
-        disk.marker = Some(Marker {
+        disk.marker = Some(CopyMarkerFile {
             incarnation: member.incarnation,
             epoch,
             led: false,
         });
         self.observe_incarnation(node, member.incarnation);
-        Ended::Next(self.pick(5, 60))
+        EffectOutcome::Next(self.pick(5, 60))
     }
 
-    fn on_disk(&mut self, node: usize, effect: Effect) -> Ended {
+    fn on_disk(&mut self, node: usize, effect: AgentEffect) -> EffectOutcome {
         let topology = database(&self.nodes[node].view).map(|d| d.record.topology);
         let incarnation = topology.and_then(|t| Some(t.members.get(&node_id(node))?.incarnation));
         let state = &mut self.nodes[node];
         match effect {
-            Effect::RemoveData => {
+            AgentEffect::RemoveData => {
                 let was_complete = state.disk.is_complete();
                 state.disk.remove_data();
                 if was_complete {
                     self.thrown_away(node);
                 }
             }
-            Effect::TakeFresh(epoch) => return self.take_fresh(node, epoch),
-            Effect::InitData => state.disk.data = Some(Data::empty()),
-            Effect::Mark(epoch, led) => {
+            AgentEffect::TakeFresh(epoch) => return self.take_fresh(node, epoch),
+            AgentEffect::InitData => state.disk.data = Some(SimulatedWal::empty()),
+            AgentEffect::Mark(epoch, led) => {
                 let incarnation = incarnation.unwrap_or_default();
-                state.disk.marker = Some(Marker {
+                state.disk.marker = Some(CopyMarkerFile {
                     incarnation,
                     epoch,
                     led,
@@ -267,49 +272,49 @@ impl World {
             }
             _ => {}
         }
-        Ended::Next(self.pick(5, 60))
+        EffectOutcome::Next(self.pick(5, 60))
     }
 
-    fn align(&mut self, node: usize, effect: Effect, from: usize) -> Ended {
+    fn align(&mut self, node: usize, effect: AgentEffect, from: usize) -> EffectOutcome {
         let there = self.nodes[from].engine_runs() && self.linked(node, from) && node != from;
         let Some(source) = self.nodes[from].disk.data.clone().filter(|_| there) else {
-            return Ended::Failed;
+            return EffectOutcome::Failed;
         };
         let state = &mut self.nodes[node];
         let then = match effect {
-            Effect::Copy(_) => Effect::FinishCopy(from),
-            Effect::Rewind(_) => {
+            AgentEffect::Copy(_) => AgentEffect::FinishCopy(from),
+            AgentEffect::Rewind(_) => {
                 let Some(data) = &state.disk.data else {
-                    return Ended::Failed;
+                    return EffectOutcome::Failed;
                 };
                 if !data.needs_rewind(&source) {
-                    return Ended::Next(100);
+                    return EffectOutcome::Next(100);
                 }
                 state.disk.half_rewound = true;
-                Effect::FinishRewind(from)
+                AgentEffect::FinishRewind(from)
             }
-            Effect::FinishCopy(_) => {
+            AgentEffect::FinishCopy(_) => {
                 state.disk.fresh = Some(source);
-                return Ended::Next(20);
+                return EffectOutcome::Next(20);
             }
             _ => {
                 state.disk.data = Some(source);
                 state.disk.half_rewound = false;
-                return Ended::Next(20);
+                return EffectOutcome::Next(20);
             }
         };
         state.agent.queue.insert(1, then);
-        Ended::Next(self.pick(150, 1_500))
+        EffectOutcome::Next(self.pick(150, 1_500))
     }
 
-    fn launch_leader(&mut self, node: usize, epoch: u64) -> Ended {
+    fn launch_leader(&mut self, node: usize, epoch: u64) -> EffectOutcome {
         let Some(topology) = database(&self.nodes[node].view).map(|d| d.record.topology) else {
-            return Ended::Failed;
+            return EffectOutcome::Failed;
         };
         let standby = topology.standby().filter(|_| topology.in_sync);
         let standby = standby.map(|(id, member)| (crate::record::index_of(id), member.incarnation));
-        let mut engine = Engine::new(0, true, epoch, None);
-        engine.sync_named = standby.map(|(index, _)| SyncName::Standby(index));
+        let mut engine = SimulatedEngine::new(0, true, epoch, None);
+        engine.sync_named = standby.map(|(index, _)| SyncStandby::Standby(index));
         engine.sync = engine.sync_named.filter(|_| !self.rules.waits_late);
         engine.fenced = standby.is_some();
         engine.deadline = self.nodes[node].lease_until.unwrap_or_default();
@@ -317,17 +322,17 @@ impl World {
         let ended = self.launch(node, engine);
         self.nodes[node].agent.waits_for = standby;
         if self.rules.waits_late {
-            let named = standby.map(|(index, _)| SyncName::Standby(index));
-            self.name(node, named);
+            let named = standby.map(|(index, _)| SyncStandby::Standby(index));
+            self.set_sync_standby(node, named);
         }
-        self.wind_guard(node);
+        self.arm_watchdog(node);
         if first {
             self.observe_beginning(node, epoch, false);
         }
         ended
     }
 
-    fn launch(&mut self, node: usize, mut engine: Engine) -> Ended {
+    fn launch(&mut self, node: usize, mut engine: SimulatedEngine) -> EffectOutcome {
         engine.run = self.new_serial();
         engine.heard_at = self.now;
         let what = if engine.leads { "leader" } else { "follower" };
@@ -338,15 +343,15 @@ impl World {
         state.engine = Some(engine);
         self.observed
             .note(self.now, || format!("{node} starts its engine as {what}"));
-        Ended::Next(self.pick(20, 300))
+        EffectOutcome::Next(self.pick(20, 300))
     }
 
-    fn promote(&mut self, node: usize, epoch: u64) -> Ended {
+    fn promote(&mut self, node: usize, epoch: u64) -> EffectOutcome {
         let failover = database(&self.nodes[node].view).and_then(|d| d.record.topology.failover);
         let silent = failover.is_some_and(|f| f.reason.contains("does not answer"));
         let state = &mut self.nodes[node];
         let (Some(engine), Some(data)) = (state.engine.as_mut(), state.disk.data.as_mut()) else {
-            return Ended::Failed;
+            return EffectOutcome::Failed;
         };
         data.promote();
         engine.leads = true;
@@ -360,53 +365,59 @@ impl World {
         self.observed
             .note(self.now, || format!("{node} is promoted at epoch {epoch}"));
         self.observe_beginning(node, epoch, silent);
-        Ended::Next(self.pick(5, 100))
+        EffectOutcome::Next(self.pick(5, 100))
     }
 
     /// Sets the simulated engine's synchronous standby. The change takes effect asynchronously, with a configuration reload.
-    fn name(&mut self, node: usize, names: Option<SyncName>) {
+    fn set_sync_standby(&mut self, node: usize, names: Option<SyncStandby>) {
         let delay = self.pick(1, 60);
         if let Some(engine) = self.nodes[node].engine.as_mut() {
             engine.sync_named = names;
             let run = engine.run;
-            self.after(delay, Event::Reload(node, run, names));
+            self.after(delay, SimulationEvent::Reload(node, run, names));
         }
     }
 
-    fn on_engine(&mut self, node: usize, effect: Effect) -> Ended {
-        if let Effect::Name(names) = effect {
-            self.name(node, names);
+    fn on_engine(&mut self, node: usize, effect: AgentEffect) -> EffectOutcome {
+        if let AgentEffect::Name(names) = effect {
+            self.set_sync_standby(node, names);
         }
         let state = &mut self.nodes[node];
         let (Some(engine), Some(data)) = (state.engine.as_mut(), state.disk.data.as_ref()) else {
-            return Ended::Failed;
+            return EffectOutcome::Failed;
         };
-        let when = |holds: bool| if holds { Ended::Next(1) } else { Ended::Again };
+        let when = |holds: bool| {
+            if holds {
+                EffectOutcome::Next(1)
+            } else {
+                EffectOutcome::Again
+            }
+        };
         match effect {
-            Effect::Fence(fenced) => {
+            AgentEffect::Fence(fenced) => {
                 engine.fenced = fenced;
                 engine.deadline = state.lease_until.unwrap_or_default();
-                self.wind_guard(node);
-                Ended::Next(1)
+                self.arm_watchdog(node);
+                EffectOutcome::Next(1)
             }
-            Effect::AwaitStream(standby) => when(
+            AgentEffect::AwaitStream(standby) => when(
                 engine
                     .peers
                     .get(&standby)
                     .is_some_and(|p| p.flushed.is_some()),
             ),
-            Effect::AwaitSwitch => when(engine.sync == Some(SyncName::Nobody)),
-            Effect::NoteBarrier => {
+            AgentEffect::AwaitSwitch => when(engine.sync == Some(SyncStandby::Nobody)),
+            AgentEffect::NoteBarrier => {
                 engine.barrier = data.log.len();
-                Ended::Next(1)
+                EffectOutcome::Next(1)
             }
-            Effect::AwaitBarrier(standby) => {
-                let named = engine.sync == Some(SyncName::Standby(standby));
+            AgentEffect::AwaitBarrier(standby) => {
+                let named = engine.sync == Some(SyncStandby::Standby(standby));
                 let flushed = engine.peers.get(&standby).and_then(|peer| peer.flushed);
                 when(named && flushed.is_some_and(|at| at >= engine.barrier))
             }
-            Effect::AwaitRelease => when(engine.sync.is_none()),
-            _ => Ended::Next(1),
+            AgentEffect::AwaitRelease => when(engine.sync.is_none()),
+            _ => EffectOutcome::Next(1),
         }
     }
 }

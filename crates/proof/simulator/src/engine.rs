@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::node::Local;
+use crate::node::NodeClockTime;
 
 /// The synchronous standby that commits wait for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SyncName {
+pub(crate) enum SyncStandby {
     /// A nonexistent standby, which makes every commit wait. Naming it is the first phase of safely enabling synchronous
     /// replication.
     Nobody,
@@ -16,7 +16,7 @@ pub(crate) enum SyncName {
 
 /// How an engine ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Exit {
+pub(crate) enum EngineExit {
     /// The engine exited without being killed.
     Crashed,
     /// The engine was killed by its lease watchdog or by its node.
@@ -25,7 +25,7 @@ pub(crate) enum Exit {
 
 /// A simulated primary's record of one standby or replica that streams its log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Peer {
+pub(crate) struct StreamingReplica {
     pub(crate) connection: u64,
     /// The follower's last reported flush position; none before its first report.
     pub(crate) flushed: Option<usize>,
@@ -36,33 +36,38 @@ pub(crate) struct Peer {
 
 /// A running simulated database server. Its data is on its node's simulated disk.
 #[derive(Debug, Clone)]
-pub(crate) struct Engine {
+pub(crate) struct SimulatedEngine {
     /// A unique id of this engine process, which changes at each start.
     pub(crate) run: u64,
     pub(crate) leads: bool,
     /// The epoch at which it was started or promoted as leader.
     pub(crate) epoch: u64,
     /// The configured synchronous standby.
-    pub(crate) sync_named: Option<SyncName>,
+    pub(crate) sync_named: Option<SyncStandby>,
     /// The synchronous standby in effect, which follows the configuration with a delay.
-    pub(crate) sync: Option<SyncName>,
+    pub(crate) sync: Option<SyncStandby>,
     /// The writes that wait for the synchronous standby, keyed by the log position after each.
     pub(crate) waiting: BTreeMap<usize, u64>,
-    pub(crate) peers: BTreeMap<usize, Peer>,
+    pub(crate) peers: BTreeMap<usize, StreamingReplica>,
     /// The node that this engine replicates from.
     pub(crate) upstream: Option<usize>,
     pub(crate) connection: Option<(u64, u64)>,
     pub(crate) heard_at: u64,
     /// Whether the engine is killed when its node's lease expires. The next field is that deadline, by the node's clock.
     pub(crate) fenced: bool,
-    pub(crate) deadline: Local,
+    pub(crate) deadline: NodeClockTime,
     /// The log's end at the time when all commits were known to wait for the standby (the sync barrier).
     pub(crate) barrier: usize,
 }
 
-impl Engine {
-    pub(crate) fn new(run: u64, leads: bool, epoch: u64, upstream: Option<usize>) -> Engine {
-        Engine {
+impl SimulatedEngine {
+    pub(crate) fn new(
+        run: u64,
+        leads: bool,
+        epoch: u64,
+        upstream: Option<usize>,
+    ) -> SimulatedEngine {
+        SimulatedEngine {
             run,
             leads,
             epoch,
@@ -74,7 +79,7 @@ impl Engine {
             connection: None,
             heard_at: 0,
             fenced: false,
-            deadline: Local(0),
+            deadline: NodeClockTime(0),
             barrier: 0,
         }
     }
@@ -83,8 +88,8 @@ impl Engine {
     pub(crate) fn release(&mut self) -> Vec<u64> {
         let upto = match self.sync {
             None => usize::MAX,
-            Some(SyncName::Nobody) => return Vec::new(),
-            Some(SyncName::Standby(node)) => self
+            Some(SyncStandby::Nobody) => return Vec::new(),
+            Some(SyncStandby::Standby(node)) => self
                 .peers
                 .get(&node)
                 .and_then(|peer| peer.flushed)

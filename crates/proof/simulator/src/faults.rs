@@ -1,12 +1,12 @@
 //! Injects faults and heals them.
 
 use quorate_control::Txn;
-use quorate_rds::model::Order;
+use quorate_rds::model::InstanceOperation;
 
-use crate::engine::Exit;
-use crate::node::Agent;
+use crate::engine::EngineExit;
+use crate::node::AgentState;
 use crate::record::{NODES, database, index_of};
-use crate::world::{Event, Proposal, World};
+use crate::simulation::{CatalogProposal, Simulation, SimulationEvent};
 
 /// An injected fault that lasts until the simulation heals it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,21 +21,21 @@ pub(crate) enum Fault {
     Cut(usize, usize),
 }
 
-impl World {
+impl Simulation {
     pub(crate) fn break_something(&mut self) {
         if !self.faulty {
             return;
         }
-        let next = if self.unlucky(300) {
+        let next = if self.should_inject_fault(300) {
             self.pick(50, 600)
         } else {
             self.pick(500, 7_000)
         };
-        self.after(next, Event::Break);
+        self.after(next, SimulationEvent::Break);
         let node = self.pick(0, NODES as u64 - 1) as usize;
-        let lasts = if self.unlucky(600) {
+        let lasts = if self.should_inject_fault(600) {
             self.pick(50, 3_000)
-        } else if self.unlucky(80) {
+        } else if self.should_inject_fault(80) {
             // This fault outlasts a follower's replication timeout.
             self.pick(15_000, 40_000)
         } else {
@@ -48,7 +48,7 @@ impl World {
             4 | 5 => {
                 self.observed
                     .note(self.now, || format!("the engine of {node} crashes"));
-                self.nodes[node].end_engine(Exit::Crashed);
+                self.nodes[node].end_engine(EngineExit::Crashed);
                 self.wake(node, 1);
             }
             6 | 7 => self.cut_link(node, (node + 1) % NODES, lasts),
@@ -64,7 +64,7 @@ impl World {
                     self.ended[node] = Some(self.now);
                     self.taken_for_ended[node] = self.now;
                     let answers = self.pick(50, 1_000);
-                    self.after(answers, Event::Answers(node));
+                    self.after(answers, SimulationEvent::Answers(node));
                 }
             }
             _ => self.isolate_leader(),
@@ -94,7 +94,7 @@ impl World {
             let primary = index_of(&primary);
             self.observed
                 .note(self.now, || format!("the engine of {primary} crashes"));
-            self.nodes[primary].end_engine(Exit::Crashed);
+            self.nodes[primary].end_engine(EngineExit::Crashed);
             self.wake(primary, 1);
         }
     }
@@ -112,11 +112,11 @@ impl World {
         zone.process_paused = false;
         zone.zone_paused = false;
         let deferred = std::mem::take(&mut zone.deferred);
-        zone.end_engine(Exit::Killed);
-        zone.agent = Agent {
+        zone.end_engine(EngineExit::Killed);
+        zone.agent = AgentState {
             turn: zone.agent.turn + 1,
             poll_token: zone.agent.poll_token + 1,
-            ..Agent::default()
+            ..AgentState::default()
         };
         zone.leading = None;
         zone.lease_until = None;
@@ -126,12 +126,14 @@ impl World {
         for event in deferred {
             if matches!(
                 event,
-                Event::Renew(_) | Event::Control(_) | Event::Stream(_)
+                SimulationEvent::Renew(_)
+                    | SimulationEvent::Control(_)
+                    | SimulationEvent::Stream(_)
             ) {
                 self.after(1, event);
             }
         }
-        self.after(lasts, Event::Heal(Fault::Dead(node)));
+        self.after(lasts, SimulationEvent::Heal(Fault::Dead(node)));
     }
 
     fn pause(&mut self, node: usize, lasts: u64, zone: bool) {
@@ -147,28 +149,28 @@ impl World {
         state.zone_paused = zone;
         state.process_paused = !zone;
         self.observed.note(self.now, || format!("{fault:?}"));
-        self.after(lasts, Event::Heal(fault));
+        self.after(lasts, SimulationEvent::Heal(fault));
     }
 
     fn cut_link(&mut self, one: usize, other: usize, lasts: u64) {
         let pair = (one.min(other), one.max(other));
         self.observed.note(self.now, || format!("cut {pair:?}"));
         *self.cut.entry(pair).or_default() += 1;
-        self.after(lasts, Event::Heal(Fault::Cut(pair.0, pair.1)));
+        self.after(lasts, SimulationEvent::Heal(Fault::Cut(pair.0, pair.1)));
     }
 
     /// Injects faults around the catalog write that declares the standby in sync. The write is delayed, the standby is cut off, and
     /// the primary dies soon after the write arrives. In half of the cases it also dies briefly before. Returns the delay.
-    pub(crate) fn ambush_declaration(&mut self, primary: usize, standby: usize) -> u64 {
+    pub(crate) fn inject_at_sync_declaration(&mut self, primary: usize, standby: usize) -> u64 {
         let late = self.pick(2_200, 5_000);
         let away = self.pick(8_000, 12_000);
         self.cut_link(primary, standby, away);
         if self.pick(0, 1) == 0 {
             let short = self.pick(100, 400);
-            self.after(1, Event::Kill(primary, short));
+            self.after(1, SimulationEvent::Kill(primary, short));
         }
         let dies = late + self.pick(20, 1_200);
-        self.after(dies, Event::Kill(primary, away));
+        self.after(dies, SimulationEvent::Kill(primary, away));
         late
     }
 
@@ -176,12 +178,12 @@ impl World {
     /// streams on. The primary's agent stalls until the controller is about to replace the standby, so it hears of the new standby
     /// while waiting for the old one. Then the primary dies. Returns how long the agent stalls. Its node's Raft voter runs on, as
     /// there is no quorum without it.
-    pub(crate) fn ambush_barrier(&mut self, primary: usize, standby: usize) -> u64 {
+    pub(crate) fn inject_before_sync_enabled(&mut self, primary: usize, standby: usize) -> u64 {
         let held_up = self.pick(7_700, 8_300);
         let away = self.pick(8_000, 12_000);
         self.pause(standby, held_up + away, false);
         let dies = held_up + self.pick(300, 1_500);
-        self.after(dies, Event::Kill(primary, away));
+        self.after(dies, SimulationEvent::Kill(primary, away));
         held_up
     }
 
@@ -201,7 +203,7 @@ impl World {
             return;
         };
         let mut record = stored.record.clone();
-        record.order = Some(Order::RebootWithFailover);
+        record.order = Some(InstanceOperation::RebootWithFailover);
         record.names_second = record.topology.second.is_some() && self.pick(0, 1) == 0;
         let txn = Txn::new().replace(&stored, &record);
         let from = self.region.leader.unwrap_or(0);
@@ -210,7 +212,7 @@ impl World {
             .note(self.now, || String::from("a user orders a failover"));
         self.after(
             1,
-            Event::Propose(Proposal {
+            SimulationEvent::Propose(CatalogProposal {
                 from,
                 boot,
                 txn,
@@ -260,7 +262,7 @@ impl World {
     }
 
     /// Stops injecting faults, and heals the active ones.
-    pub(crate) fn calm(&mut self) {
+    pub(crate) fn heal_all(&mut self) {
         self.faulty = false;
         self.cut.clear();
         for node in 0..NODES {

@@ -1,16 +1,16 @@
 //! Injects faults into one host while all database copies are healthy: its disk is rolled back or damaged, or its catalog view stalls.
 
-use crate::observe::Breach;
+use crate::invariants::InvariantViolation;
 use crate::record::{NODES, database, index_of};
 use crate::run::{RECOVERY_MS, is_complete, state_of};
-use crate::world::World;
+use crate::simulation::Simulation;
 
 /// While two hosts are healthy, writes must resume within this time.
 const RESUME_MS: u64 = 10_000;
 /// The time after which an unrenewed lease has certainly expired.
 const LAPSED_MS: u64 = 3_000;
 
-impl World {
+impl Simulation {
     /// Crashes all hosts, and restarts them in random order. One comes back with a rolled-back disk, perhaps from before a
     /// failover.
     pub(crate) fn roll_a_disk_back(&mut self) {
@@ -85,11 +85,11 @@ impl World {
         }
     }
 
-    fn run_until(&mut self, within_ms: u64, holds: impl Fn(&World) -> bool) {
+    fn run_until(&mut self, within_ms: u64, holds: impl Fn(&Simulation) -> bool) {
         let deadline = self.now + within_ms;
         while !holds(self) {
             if self.now > deadline {
-                return self.breach(Breach::Stuck(state_of(self)));
+                return self.breach(InvariantViolation::Stuck(state_of(self)));
             }
             self.step();
         }

@@ -9,23 +9,23 @@
 
 mod agent;
 mod catalog;
-mod change;
 mod controller;
 mod disk;
 mod effects;
 mod engine;
 mod faults;
 mod host_faults;
+mod invariants;
+mod leases;
 mod node;
-mod observe;
 mod record;
-mod rules;
+mod record_update;
+mod replication;
 mod run;
-mod sessions;
-mod stream;
-mod world;
+mod simulation;
+mod switches;
 mod writers;
 
-pub use observe::Breach;
-pub use rules::Rules;
+pub use invariants::InvariantViolation;
 pub use run::{RunResult, run_seed};
+pub use switches::SimulationSwitches;

@@ -3,22 +3,22 @@
 use std::collections::VecDeque;
 
 use quorate_base::Revision;
-use quorate_control::{SessionTable, Store};
+use quorate_control::{CatalogStore, SessionTable};
 
-use crate::disk::Disk;
-use crate::effects::Effect;
-use crate::engine::{Engine, Exit};
-use crate::world::Event;
+use crate::disk::SimulatedDisk;
+use crate::effects::AgentEffect;
+use crate::engine::{EngineExit, SimulatedEngine};
+use crate::simulation::SimulationEvent;
 
 /// A time in milliseconds on a simulated node's own clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub(crate) struct Local(pub(crate) u64);
+pub(crate) struct NodeClockTime(pub(crate) u64);
 
 /// The in-memory state of a node's agent.
 #[derive(Debug, Default)]
-pub(crate) struct Agent {
+pub(crate) struct AgentState {
     /// The agent's queued atomic actions.
-    pub(crate) queue: VecDeque<Effect>,
+    pub(crate) queue: VecDeque<AgentEffect>,
     /// The simulated agent's generation number, which grows whenever the agent plans actions or gets a reply. Replies and timeouts
     /// that carry an older number are ignored.
     pub(crate) turn: u64,
@@ -41,7 +41,7 @@ pub(crate) struct Agent {
 
 /// The state of a simulated catalog voter that is the Raft leader, or considers itself so.
 #[derive(Debug)]
-pub(crate) struct Leading {
+pub(crate) struct CatalogLeaderState {
     pub(crate) term: u64,
     pub(crate) table: SessionTable,
     /// Since when each node has been considered dead by the catalog's leader, in true simulated time.
@@ -52,7 +52,7 @@ pub(crate) struct Leading {
 
 /// A simulated node, which is the only one in its zone.
 #[derive(Debug)]
-pub(crate) struct Node {
+pub(crate) struct SimulatedNode {
     pub(crate) up: bool,
     /// The node's incarnation, incremented when it is killed. Events for an earlier one are dropped.
     pub(crate) boot: u32,
@@ -60,7 +60,7 @@ pub(crate) struct Node {
     pub(crate) zone_paused: bool,
     /// The speed of the node's clock, in thousandths of true simulated time.
     pub(crate) rate: u64,
-    pub(crate) view: Store,
+    pub(crate) view: CatalogStore,
     pub(crate) is_view_stalled: bool,
     /// The catalog revision in the last reply to this node's lease renewal.
     pub(crate) renewed_at: Revision,
@@ -68,35 +68,35 @@ pub(crate) struct Node {
     pub(crate) has_older_disk: bool,
     /// Whether the node's log has lost its end, and the catalog does not know it yet.
     pub(crate) has_short_log: bool,
-    pub(crate) lease_until: Option<Local>,
-    pub(crate) leading: Option<Leading>,
-    pub(crate) disk: Disk,
-    pub(crate) engine: Option<Engine>,
-    pub(crate) last_exit: Exit,
-    pub(crate) agent: Agent,
+    pub(crate) lease_until: Option<NodeClockTime>,
+    pub(crate) leading: Option<CatalogLeaderState>,
+    pub(crate) disk: SimulatedDisk,
+    pub(crate) engine: Option<SimulatedEngine>,
+    pub(crate) last_exit: EngineExit,
+    pub(crate) agent: AgentState,
     /// Events that arrived while the node was paused.
-    pub(crate) deferred: Vec<Event>,
+    pub(crate) deferred: Vec<SimulationEvent>,
 }
 
-impl Node {
-    pub(crate) fn new(rate: u64) -> Node {
-        Node {
+impl SimulatedNode {
+    pub(crate) fn new(rate: u64) -> SimulatedNode {
+        SimulatedNode {
             up: true,
             boot: 0,
             process_paused: false,
             zone_paused: false,
             rate,
-            view: Store::default(),
+            view: CatalogStore::default(),
             is_view_stalled: false,
             renewed_at: Revision::default(),
             has_older_disk: false,
             has_short_log: false,
             lease_until: None,
             leading: None,
-            disk: Disk::default(),
+            disk: SimulatedDisk::default(),
             engine: None,
-            last_exit: Exit::Killed,
-            agent: Agent::default(),
+            last_exit: EngineExit::Killed,
+            agent: AgentState::default(),
             deferred: Vec::new(),
         }
     }
@@ -111,8 +111,8 @@ impl Node {
         self.up && !self.zone_paused && self.engine.is_some()
     }
 
-    pub(crate) fn local(&self, now: u64) -> Local {
-        Local(now * self.rate / 1_000)
+    pub(crate) fn local(&self, now: u64) -> NodeClockTime {
+        NodeClockTime(now * self.rate / 1_000)
     }
 
     pub(crate) fn lease_held(&self, now: u64) -> bool {
@@ -129,7 +129,7 @@ impl Node {
     }
 
     /// Stops the node's simulated database server, if it runs, and records how it ended.
-    pub(crate) fn end_engine(&mut self, exit: Exit) {
+    pub(crate) fn end_engine(&mut self, exit: EngineExit) {
         if self.engine.take().is_some() {
             self.last_exit = exit;
         }

@@ -1,11 +1,11 @@
 //! Simulates one seed: a period with faults, a fault-free period, a period without the standby, then the checks.
 
-use quorate_rds::model::{MemberState, Topology};
+use quorate_rds::model::{InstanceTopology, MemberState};
 
-use crate::observe::Breach;
+use crate::invariants::InvariantViolation;
 use crate::record::{database, index_of};
-use crate::rules::Rules;
-use crate::world::World;
+use crate::simulation::Simulation;
+use crate::switches::SimulationSwitches;
 
 /// How long faults are injected, in simulated milliseconds.
 const FAULTS_MS: u64 = 60_000;
@@ -26,7 +26,7 @@ const ON_ITS_WAY_MS: u64 = 500;
 #[derive(Debug, Clone)]
 pub struct RunResult {
     /// The violated guarantees; empty if all held.
-    pub breaches: Vec<Breach>,
+    pub breaches: Vec<InvariantViolation>,
     /// The number of client writes that the simulated database acknowledged.
     pub acknowledged: u64,
     /// The number of times that a standby was promoted.
@@ -39,19 +39,19 @@ pub struct RunResult {
 
 /// Runs the simulation with one random seed. The same seed and rules give the same execution.
 #[must_use]
-pub fn run_seed(seed: u64, rules: Rules) -> RunResult {
-    let mut world = World::new(seed, rules);
+pub fn run_seed(seed: u64, rules: SimulationSwitches) -> RunResult {
+    let mut world = Simulation::new(seed, rules);
     while world.now < FAULTS_MS {
         world.step();
     }
-    world.calm();
+    world.heal_all();
     let calm_at = world.now;
     let written = world.observed.endpoint_writes;
     while !(is_complete(&world) && world.observed.endpoint_writes > written) {
         world.step();
         if world.now - calm_at > RECOVERY_MS {
             let state = state_of(&world);
-            world.breach(Breach::Stuck(state));
+            world.breach(InvariantViolation::Stuck(state));
             break;
         }
     }
@@ -79,7 +79,7 @@ pub fn run_seed(seed: u64, rules: Rules) -> RunResult {
 }
 
 /// Kills the standby, and for half of the seeds the primary's engine soon after. Checks that the primary resumes writes.
-fn go_on_alone(world: &mut World) {
+fn go_on_alone(world: &mut Simulation) {
     let settled_at = world.now + SETTLES_MS;
     while world.now < settled_at || !is_complete(world) {
         world.step();
@@ -95,7 +95,9 @@ fn go_on_alone(world: &mut World) {
         world.step();
         if world.now - lost_at > ALONE_WITHIN_MS {
             let state = state_of(world);
-            return world.breach(Breach::Stuck(format!("without a standby: {state}")));
+            return world.breach(InvariantViolation::Stuck(format!(
+                "without a standby: {state}"
+            )));
         }
     }
     let back_at = lost_at + ALONE_MS;
@@ -103,16 +105,16 @@ fn go_on_alone(world: &mut World) {
         world.step();
         if world.now - back_at.min(world.now) > RECOVERY_MS {
             let state = state_of(world);
-            return world.breach(Breach::Stuck(state));
+            return world.breach(InvariantViolation::Stuck(state));
         }
     }
 }
 
-pub(crate) fn is_complete(world: &World) -> bool {
+pub(crate) fn is_complete(world: &Simulation) -> bool {
     let Some(database) = database(&world.region.store) else {
         return false;
     };
-    let topology: &Topology = &database.record.topology;
+    let topology: &InstanceTopology = &database.record.topology;
     let leads = topology.primary.as_ref().map(index_of).is_some_and(|node| {
         world.nodes[node]
             .engine
@@ -125,7 +127,7 @@ pub(crate) fn is_complete(world: &World) -> bool {
 }
 
 /// Describes a stuck simulation: the database's catalog record, and one line for each node.
-pub(crate) fn state_of(world: &World) -> String {
+pub(crate) fn state_of(world: &Simulation) -> String {
     let mut text = format!("{:?}", database(&world.region.store).map(|d| d.record));
     for (index, node) in world.nodes.iter().enumerate() {
         let agent = &node.agent;

@@ -1,15 +1,15 @@
 //! Simulated clients. Most write through the database's endpoint, and some directly to any engine that accepts writes.
 
 use quorate_oracle::WriteId;
-use quorate_oracle::ledger::Outcome;
+use quorate_oracle::durability::WriteOutcome;
 
 use crate::record::{NODES, database, index_of};
-use crate::world::{Event, World};
+use crate::simulation::{Simulation, SimulationEvent};
 
-impl World {
+impl Simulation {
     pub(crate) fn write(&mut self) {
         let again = self.pick(5, 60);
-        self.after(again, Event::Write);
+        self.after(again, SimulationEvent::Write);
         let stale = self.pick(0, 99) < 25;
         let node = if stale {
             Some(self.pick(0, NODES as u64 - 1) as usize)
@@ -24,7 +24,8 @@ impl World {
             zone.engine.as_mut().filter(|e| taken && e.leads),
             zone.disk.data.as_mut(),
         ) else {
-            self.observed.end(self.now, WriteId(write), Outcome::Failed);
+            self.observed
+                .end(self.now, WriteId(write), WriteOutcome::Failed);
             return;
         };
         data.log.push(write);

@@ -3,7 +3,7 @@
 //! `SEED=n cargo test -p quorate-simulator one_seed -- --nocapture` prints one seed's event log. `SEEDS=n` runs more seeds, and
 //! `FROM=n` others.
 
-use quorate_simulator::{Breach, Rules, RunResult, run_seed};
+use quorate_simulator::{InvariantViolation, RunResult, SimulationSwitches, run_seed};
 
 /// The number of seeds that a test run uses by default.
 const SEEDS_DEFAULT: u64 = 300;
@@ -32,7 +32,7 @@ fn every_promise_is_kept_in_every_seed() {
     let mut slowest = 0;
     let mut failed = Vec::new();
     for seed in from..from + seeds {
-        let ran = run_seed(seed, Rules::default());
+        let ran = run_seed(seed, SimulationSwitches::default());
         acknowledged += ran.acknowledged;
         promotions += ran.promotions;
         slowest = slowest.max(ran.recovered_ms);
@@ -60,22 +60,24 @@ fn every_promise_is_kept_in_every_seed() {
 #[test]
 #[ignore = "slow"]
 fn promises_are_kept_by_engines_whose_first_commits_do_not_wait() {
-    let late = Rules {
+    let late = SimulationSwitches {
         waits_late: true,
-        ..Rules::default()
+        ..SimulationSwitches::default()
     };
     for seed in 0..SEEDS_DEFAULT / 3 {
         let ran = run_seed(seed, late);
         assert!(ran.breaches.is_empty(), "{}", report(seed, &ran));
     }
-    let trusting = Rules {
+    let trusting = SimulationSwitches {
         trust_first_commits: true,
         ..late
     };
     caught("trust_first_commits", trusting, |breach| {
         matches!(
             breach,
-            Breach::Ledger(_) | Breach::Promotion(_) | Breach::Fencing(_)
+            InvariantViolation::Ledger(_)
+                | InvariantViolation::Promotion(_)
+                | InvariantViolation::Fencing(_)
         )
     });
 }
@@ -83,9 +85,9 @@ fn promises_are_kept_by_engines_whose_first_commits_do_not_wait() {
 #[test]
 #[ignore = "slow"]
 fn promises_are_kept_by_clusters_with_two_standbys() {
-    let cluster = Rules {
+    let cluster = SimulationSwitches {
         two_standbys: true,
-        ..Rules::default()
+        ..SimulationSwitches::default()
     };
     let mut promotions = 0;
     for seed in 0..SEEDS_DEFAULT {
@@ -102,14 +104,14 @@ fn promises_are_kept_by_clusters_with_two_standbys() {
 #[test]
 #[ignore = "slow"]
 fn promises_are_kept_with_an_older_disk_and_a_half_dead_host() {
-    let faulty = Rules {
+    let faulty = SimulationSwitches {
         host_faults: true,
-        ..Rules::default()
+        ..SimulationSwitches::default()
     };
     for seed in 0..number("SEEDS").unwrap_or(SEEDS_DEFAULT / 2) {
         let ran = run_seed(
             seed,
-            Rules {
+            SimulationSwitches {
                 two_standbys: seed % 2 == 1,
                 ..faulty
             },
@@ -118,34 +120,34 @@ fn promises_are_kept_with_an_older_disk_and_a_half_dead_host() {
     }
     caught(
         "trust_older_disks",
-        Rules {
+        SimulationSwitches {
             trust_older_disks: true,
             ..faulty
         },
-        |breach| matches!(breach, Breach::Ledger(_)),
+        |breach| matches!(breach, InvariantViolation::Ledger(_)),
     );
     caught(
         "trust_short_logs",
-        Rules {
+        SimulationSwitches {
             trust_short_logs: true,
             ..faulty
         },
-        |breach| matches!(breach, Breach::Ledger(_)),
+        |breach| matches!(breach, InvariantViolation::Ledger(_)),
     );
     caught(
         "renew_without_view",
-        Rules {
+        SimulationSwitches {
             renew_without_view: true,
             ..faulty
         },
-        |breach| matches!(breach, Breach::Stuck(_)),
+        |breach| matches!(breach, InvariantViolation::Stuck(_)),
     );
 }
 
 #[test]
 fn one_seed() {
     let seed = number("SEED").unwrap_or(1);
-    let ran = run_seed(seed, Rules::default());
+    let ran = run_seed(seed, SimulationSwitches::default());
     if std::env::var("SEED").is_ok() {
         eprintln!(
             "{}\n{:?} writes, recovered in {} ms",
@@ -159,8 +161,8 @@ fn one_seed() {
 
 #[test]
 fn the_same_seed_gives_the_same_history() {
-    let one = run_seed(7, Rules::default());
-    let other = run_seed(7, Rules::default());
+    let one = run_seed(7, SimulationSwitches::default());
+    let other = run_seed(7, SimulationSwitches::default());
     assert_eq!(
         (one.story, one.acknowledged),
         (other.story, other.acknowledged)
@@ -168,7 +170,7 @@ fn the_same_seed_gives_the_same_history() {
 }
 
 /// Asserts that some seed finds a violation of the expected kind under these rules.
-fn caught(name: &str, rules: Rules, expected: fn(&Breach) -> bool) {
+fn caught(name: &str, rules: SimulationSwitches, expected: fn(&InvariantViolation) -> bool) {
     let from = number("FROM").unwrap_or(0);
     for seed in from..from + number("SEEDS").unwrap_or(0).max(BROKEN_SEEDS_MAX) {
         let ran = run_seed(seed, rules);
@@ -183,10 +185,12 @@ fn caught(name: &str, rules: Rules, expected: fn(&Breach) -> bool) {
     panic!("{name}: not seen in {BROKEN_SEEDS_MAX} seeds");
 }
 
-fn loses(breach: &Breach) -> bool {
+fn loses(breach: &InvariantViolation) -> bool {
     matches!(
         breach,
-        Breach::Promotion(_) | Breach::Ledger(_) | Breach::Fencing(_)
+        InvariantViolation::Promotion(_)
+            | InvariantViolation::Ledger(_)
+            | InvariantViolation::Fencing(_)
     )
 }
 
@@ -194,9 +198,9 @@ fn loses(breach: &Breach) -> bool {
 fn promoting_a_standby_that_is_not_in_sync_is_caught() {
     caught(
         "promote_unsynced",
-        Rules {
+        SimulationSwitches {
             promote_unsynced: true,
-            ..Rules::default()
+            ..SimulationSwitches::default()
         },
         loses,
     );
@@ -206,9 +210,9 @@ fn promoting_a_standby_that_is_not_in_sync_is_caught() {
 fn going_on_alone_before_the_catalog_says_so_is_caught() {
     caught(
         "stop_before_declaring",
-        Rules {
+        SimulationSwitches {
             stop_before_declaring: true,
-            ..Rules::default()
+            ..SimulationSwitches::default()
         },
         loses,
     );
@@ -218,9 +222,9 @@ fn going_on_alone_before_the_catalog_says_so_is_caught() {
 fn declaring_a_standby_in_sync_without_the_barrier_is_caught() {
     caught(
         "no_barrier",
-        Rules {
+        SimulationSwitches {
             no_barrier: true,
-            ..Rules::default()
+            ..SimulationSwitches::default()
         },
         loses,
     );
@@ -228,12 +232,13 @@ fn declaring_a_standby_in_sync_without_the_barrier_is_caught() {
 
 #[test]
 fn engines_that_outlive_their_lease_are_caught() {
-    let beside = |breach: &Breach| matches!(breach, Breach::ServesBeside { .. });
+    let beside =
+        |breach: &InvariantViolation| matches!(breach, InvariantViolation::ServesBeside { .. });
     caught(
         "no_fence",
-        Rules {
+        SimulationSwitches {
             no_fence: true,
-            ..Rules::default()
+            ..SimulationSwitches::default()
         },
         beside,
     );
@@ -241,18 +246,18 @@ fn engines_that_outlive_their_lease_are_caught() {
 
 #[test]
 fn a_declaration_that_comes_late_is_caught() {
-    let rules = Rules {
+    let rules = SimulationSwitches {
         forget_unknown_declaration: true,
-        ..Rules::default()
+        ..SimulationSwitches::default()
     };
     caught("forget_unknown_declaration", rules, loses);
 }
 
 #[test]
 fn a_leader_that_starts_before_its_earlier_life_is_outdated_is_caught() {
-    let rules = Rules {
+    let rules = SimulationSwitches {
         start_without_claim: true,
-        ..Rules::default()
+        ..SimulationSwitches::default()
     };
     caught("start_without_claim", rules, loses);
 }
@@ -261,9 +266,9 @@ fn a_leader_that_starts_before_its_earlier_life_is_outdated_is_caught() {
 fn taking_one_standby_for_another_is_caught() {
     caught(
         "wait_for_any",
-        Rules {
+        SimulationSwitches {
             wait_for_any: true,
-            ..Rules::default()
+            ..SimulationSwitches::default()
         },
         loses,
     );
@@ -271,12 +276,13 @@ fn taking_one_standby_for_another_is_caught() {
 
 #[test]
 fn a_deposed_leader_whose_decisions_are_handed_on_is_caught() {
-    let beside = |breach: &Breach| matches!(breach, Breach::ServesBeside { .. });
+    let beside =
+        |breach: &InvariantViolation| matches!(breach, InvariantViolation::ServesBeside { .. });
     caught(
         "forward_decisions",
-        Rules {
+        SimulationSwitches {
             forward_decisions: true,
-            ..Rules::default()
+            ..SimulationSwitches::default()
         },
         beside,
     );
@@ -284,12 +290,12 @@ fn a_deposed_leader_whose_decisions_are_handed_on_is_caught() {
 
 #[test]
 fn an_address_that_is_not_written_again_is_caught() {
-    let stuck = |breach: &Breach| matches!(breach, Breach::Stuck(_));
+    let stuck = |breach: &InvariantViolation| matches!(breach, InvariantViolation::Stuck(_));
     caught(
         "write_address_once",
-        Rules {
+        SimulationSwitches {
             write_address_once: true,
-            ..Rules::default()
+            ..SimulationSwitches::default()
         },
         stuck,
     );
@@ -297,15 +303,16 @@ fn an_address_that_is_not_written_again_is_caught() {
 
 #[test]
 fn a_copy_that_goes_before_another_is_whole_is_caught() {
-    let thrown = |breach: &Breach| matches!(breach, Breach::ThrownAway { .. });
-    let rules = Rules {
+    let thrown =
+        |breach: &InvariantViolation| matches!(breach, InvariantViolation::ThrownAway { .. });
+    let rules = SimulationSwitches {
         remove_before_copy: true,
-        ..Rules::default()
+        ..SimulationSwitches::default()
     };
     caught("remove_before_copy", rules, thrown);
-    let rules = Rules {
+    let rules = SimulationSwitches {
         leave_at_once: true,
-        ..Rules::default()
+        ..SimulationSwitches::default()
     };
     caught("leave_at_once", rules, thrown);
 }

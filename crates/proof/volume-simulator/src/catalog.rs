@@ -2,19 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use quorate_volume::protocol::{GroupIndex, Membership, MembershipEpoch, VolumeEpoch};
+use quorate_volume::protocol::{GroupIndex, GroupMembership, MembershipEpoch, VolumeEpoch};
 
 #[derive(Debug)]
-pub(crate) struct Catalog {
+pub(crate) struct SimulatedCatalog {
     pub(crate) epoch: VolumeEpoch,
-    pub(crate) groups: BTreeMap<GroupIndex, Membership>,
+    pub(crate) groups: BTreeMap<GroupIndex, GroupMembership>,
     next_copy: u32,
 }
 
-impl Catalog {
-    pub(crate) fn new(groups: u32) -> Catalog {
-        let first = |index| (GroupIndex(index), Membership::first());
-        Catalog {
+impl SimulatedCatalog {
+    pub(crate) fn new(groups: u32) -> SimulatedCatalog {
+        let first = |index| (GroupIndex(index), GroupMembership::first());
+        SimulatedCatalog {
             epoch: VolumeEpoch(0),
             groups: (0..groups).map(first).collect(),
             next_copy: 6,
@@ -22,7 +22,7 @@ impl Catalog {
     }
 
     /// Allocates a unique epoch for a new volume writer. Returns it with each protection group's current set of copies.
-    pub(crate) fn take_over(&mut self) -> (VolumeEpoch, BTreeMap<GroupIndex, Membership>) {
+    pub(crate) fn take_over(&mut self) -> (VolumeEpoch, BTreeMap<GroupIndex, GroupMembership>) {
         self.epoch = self.epoch.next();
         (self.epoch, self.groups.clone())
     }
@@ -30,14 +30,17 @@ impl Catalog {
     /// Adds a protection group to the volume.
     pub(crate) fn grow(&mut self) -> GroupIndex {
         let index = GroupIndex(self.groups.len() as u32);
-        self.groups.insert(index, Membership::first());
+        self.groups.insert(index, GroupMembership::first());
         index
     }
 
     /// Starts replacing a segment that is suspected to have failed, by adding a new copy to its protection group. Returns the new
     /// copy's number.
-    pub(crate) fn double(&mut self, index: GroupIndex, suspect: u32) -> Option<u32> {
-        let doubled = self.groups.get(&index)?.doubled(suspect, self.next_copy)?;
+    pub(crate) fn begin_replacement(&mut self, index: GroupIndex, suspect: u32) -> Option<u32> {
+        let doubled = self
+            .groups
+            .get(&index)?
+            .begin_replacement(suspect, self.next_copy)?;
         self.groups.insert(index, doubled);
         self.next_copy += 1;
         Some(self.next_copy - 1)
@@ -45,7 +48,7 @@ impl Catalog {
 
     /// Completes a segment's replacement by dropping the suspect copy. Only the latest epoch's writer may do so, for the set of
     /// copies that it has confirmed.
-    pub(crate) fn keep_new(
+    pub(crate) fn finish_replacement(
         &mut self,
         index: GroupIndex,
         writer: VolumeEpoch,
@@ -57,13 +60,16 @@ impl Catalog {
         if writer != self.epoch || confirmed != group.epoch {
             return false;
         }
-        let settled = group.settled(true);
+        let settled = group.end_replacement(true);
         settled.is_some_and(|settled| self.groups.insert(index, settled).is_some())
     }
 
     /// Rolls a segment's replacement back by dropping the added copy, on which nothing depends.
-    pub(crate) fn go_back(&mut self, index: GroupIndex) -> bool {
-        let settled = self.groups.get(&index).and_then(|g| g.settled(false));
+    pub(crate) fn roll_back_replacement(&mut self, index: GroupIndex) -> bool {
+        let settled = self
+            .groups
+            .get(&index)
+            .and_then(|g| g.end_replacement(false));
         settled.is_some_and(|settled| self.groups.insert(index, settled).is_some())
     }
 }

@@ -2,10 +2,10 @@
 
 use quorate_volume::protocol::GroupIndex;
 
-use crate::message::Place;
-use crate::world::World;
+use crate::message::SegmentAddress;
+use crate::simulation::Simulation;
 
-impl World {
+impl Simulation {
     pub(crate) fn control(&mut self) {
         let changes = self.breaks && !self.stage.is_quiet;
         let stage = &mut self.stage;
@@ -43,19 +43,19 @@ impl World {
             return;
         };
         let all: Vec<u32> = membership.copies().into_iter().collect();
-        let is_lost = |copy: &u32| stage.lost.contains(&Place { group, copy: *copy });
+        let is_lost = |copy: &u32| stage.lost.contains(&SegmentAddress { group, copy: *copy });
         let lost: Vec<u32> = all.iter().copied().filter(is_lost).collect();
         let suspects = if lost.is_empty() { all } else { lost };
         let Some(suspect) = stage.chance.pick(&suspects) else {
             return;
         };
-        let Some(copy) = stage.catalog.double(group, suspect) else {
+        let Some(copy) = stage.catalog.begin_replacement(group, suspect) else {
             return;
         };
         stage.counts.doubled += 1;
         stage.trace(|| format!("group {group}: {copy} beside {suspect}"));
         let node = stage.chance.below(self.nodes.len());
-        let place = Place { group, copy };
+        let place = SegmentAddress { group, copy };
         stage.places.insert(place, node);
         self.nodes[node].place(place);
     }
@@ -69,12 +69,12 @@ impl World {
         let awake = self.hosts.iter().filter(|host| host.paused_until <= now);
         let mut kept = false;
         for host in awake {
-            kept = kept || host.lets_go(group, stage);
+            kept = kept || host.allows_segment_drop(group, stage);
         }
         if kept {
             stage.counts.replaced += 1;
         } else if stage.chance.percent(if stage.is_quiet { 20 } else { 6 })
-            && stage.catalog.go_back(group)
+            && stage.catalog.roll_back_replacement(group)
         {
             stage.counts.taken_back += 1;
         } else {
@@ -87,7 +87,7 @@ impl World {
         let after = after.copies();
         stage.trace(|| format!("group {group}: {after:?}"));
         for copy in before.difference(&after) {
-            let place = Place { group, copy: *copy };
+            let place = SegmentAddress { group, copy: *copy };
             stage.damaged.remove(&place);
             // Some replaced segments linger on their node, and keep running as if they were still in their protection group.
             if stage.chance.percent(70)

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use quorate_volume::protocol::{Lsn, Record, SegmentState, VolumeEpoch};
+use quorate_volume::protocol::{Lsn, RedoRecord, SegmentState, VolumeEpoch};
 
-use crate::chance::Chance;
-use crate::live::Pages;
+use crate::rng::SeededRng;
+use crate::running_segment::SegmentPages;
 
 /// An entry of a store's log, written atomically.
 #[derive(Debug, Clone)]
-pub(crate) enum Entry {
-    Record(Record),
+pub(crate) enum SegmentLogEntry {
+    Record(RedoRecord),
     State {
         state: SegmentState,
         /// Discards the earlier records that are above the LSN and of a lower epoch.
@@ -22,41 +22,41 @@ pub(crate) enum Entry {
         state: SegmentState,
         base: Lsn,
         /// The segment's pages; none for a segment that keeps only its log.
-        pages: Option<Pages>,
+        pages: Option<SegmentPages>,
     },
 }
 
 /// The state, pages and log records that a simulated segment recovers from its disk at startup.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Content {
+pub(crate) struct RecoveredSegment {
     pub(crate) state: SegmentState,
     pub(crate) base: Lsn,
-    pub(crate) pages: Pages,
+    pub(crate) pages: SegmentPages,
     pub(crate) is_log_only: bool,
-    pub(crate) records: BTreeMap<Lsn, Record>,
+    pub(crate) records: BTreeMap<Lsn, RedoRecord>,
 }
 
 /// The synced on-disk state of one volume segment.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Disk {
-    checkpoint: Content,
-    log: Vec<Entry>,
+pub(crate) struct SegmentDisk {
+    checkpoint: RecoveredSegment,
+    log: Vec<SegmentLogEntry>,
 }
 
-impl Disk {
-    pub(crate) fn synced(&mut self, entry: Entry) {
-        let trims = matches!(entry, Entry::Pages { .. });
+impl SegmentDisk {
+    pub(crate) fn synced(&mut self, entry: SegmentLogEntry) {
+        let trims = matches!(entry, SegmentLogEntry::Pages { .. });
         self.log.push(entry);
         if trims {
             let mut content = self.content();
             let records = std::mem::take(&mut content.records);
-            self.log = records.into_values().map(Entry::Record).collect();
+            self.log = records.into_values().map(SegmentLogEntry::Record).collect();
             self.checkpoint = content;
         }
     }
 
     /// Recovers the simulated segment's content by replaying its log over its last checkpoint.
-    pub(crate) fn content(&self) -> Content {
+    pub(crate) fn content(&self) -> RecoveredSegment {
         let mut content = self.checkpoint.clone();
         for entry in &self.log {
             content.apply(entry);
@@ -65,14 +65,14 @@ impl Disk {
     }
 
     /// Simulates a bit flip, which loses one record or the log's tail.
-    pub(crate) fn flip(&mut self, chance: &mut Chance) -> bool {
+    pub(crate) fn flip(&mut self, chance: &mut SeededRng) -> bool {
         if self.log.is_empty() {
             return false;
         }
         // Prefer to corrupt recent log entries: other copies may lack them.
         let from_end = if chance.percent(70) { 8 } else { usize::MAX };
         let hit = self.log.len() - 1 - chance.below(self.log.len().min(from_end));
-        if matches!(self.log[hit], Entry::Record(_)) && chance.percent(50) {
+        if matches!(self.log[hit], SegmentLogEntry::Record(_)) && chance.percent(50) {
             self.log.remove(hit);
         } else {
             self.log.truncate(hit);
@@ -81,20 +81,20 @@ impl Disk {
     }
 }
 
-impl Content {
-    fn apply(&mut self, entry: &Entry) {
+impl RecoveredSegment {
+    fn apply(&mut self, entry: &SegmentLogEntry) {
         match entry {
-            Entry::Record(record) => {
+            SegmentLogEntry::Record(record) => {
                 self.records.insert(record.header.lsn, record.clone());
             }
-            Entry::State { state, discard } => {
+            SegmentLogEntry::State { state, discard } => {
                 self.state = state.clone();
                 for (at, epoch) in discard {
                     self.records
                         .retain(|lsn, record| *lsn <= *at || record.header.epoch >= *epoch);
                 }
             }
-            Entry::Pages { state, base, pages } => {
+            SegmentLogEntry::Pages { state, base, pages } => {
                 self.state = state.clone();
                 self.base = *base;
                 self.is_log_only = pages.is_none();

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use quorate_volume::protocol::GroupIndex;
 
-use crate::message::Place;
-use crate::stage::Damage;
-use crate::world::{Event, World};
+use crate::message::SegmentAddress;
+use crate::shared_state::LostSegmentData;
+use crate::simulation::{Simulation, SimulationEvent};
 
 /// The most copies in each set of six of a protection group that may have lost their disks at the same time.
 const LOST_MAX: usize = 2;
 
-impl World {
+impl Simulation {
     pub(crate) fn fault(&mut self) {
         if self.stage.chance.percent(self.swap_percent) {
             self.begin_swap();
@@ -24,7 +24,7 @@ impl World {
             }
             7 => self.crash_zone(),
             8..=11 => self.partition(),
-            12 | 13 => self.leave_alone(),
+            12 | 13 => self.isolate_writer(),
             14 => self.pause(),
             15 | 16 => {
                 let node = self.stage.chance.below(self.nodes.len());
@@ -49,10 +49,10 @@ impl World {
         self.nodes[node].crash(&mut self.stage.chance);
         self.stage.trace(|| format!("node {node} crashes"));
         let down = self.stage.chance.between(5, down_ms_max);
-        self.schedule(down, Event::Restart { node });
+        self.schedule(down, SimulationEvent::Restart { node });
         if self.stage.chance.percent(flips_percent) {
             self.forget_repaired();
-            let places: Vec<Place> = self.nodes[node].disks.keys().copied().collect();
+            let places: Vec<SegmentAddress> = self.nodes[node].disks.keys().copied().collect();
             for place in places {
                 if self.stage.chance.percent(60) {
                     self.flip(node, place);
@@ -98,7 +98,7 @@ impl World {
         self.network.cut(&inside, others, both_ways);
         self.stage
             .trace(|| format!("{inside:?} are cut off, both ways: {both_ways}"));
-        self.schedule(lasts, Event::Heal);
+        self.schedule(lasts, SimulationEvent::Heal);
     }
 
     /// The indices of a third of the simulated nodes, starting at `first`.
@@ -125,7 +125,7 @@ impl World {
         self.stage
             .trace(|| format!("{one:?} are cut off, {other:?} afterwards"));
         let cut = other;
-        self.schedule(lasts, Event::Swap { cut, damaged });
+        self.schedule(lasts, SimulationEvent::Swap { cut, damaged });
     }
 
     pub(crate) fn swap(&mut self, cut: &BTreeSet<usize>, damaged: &[usize]) {
@@ -138,11 +138,11 @@ impl World {
         let chosen = self.stage.chance.below(self.hosts.len());
         self.hosts[chosen].open(&mut self.stage);
         let lasts = self.stage.chance.between(100, 600);
-        self.schedule(lasts, Event::Heal);
+        self.schedule(lasts, SimulationEvent::Heal);
     }
 
     /// Isolates a writer with a third of the nodes, and starts a new writer. Readers reach all nodes.
-    fn leave_alone(&mut self) {
+    fn isolate_writer(&mut self) {
         let hosts = self.hosts.len();
         let writes = |host: &usize| self.hosts[*host].session().is_some();
         let writers: Vec<usize> = (0..hosts).filter(writes).collect();
@@ -158,7 +158,7 @@ impl World {
         let other = (alone + 1 + self.stage.chance.below(hosts - 1)) % hosts;
         self.hosts[other].open(&mut self.stage);
         let lasts = self.stage.chance.between(100, 600);
-        self.schedule(lasts, Event::Heal);
+        self.schedule(lasts, SimulationEvent::Heal);
     }
 
     fn pause(&mut self) {
@@ -178,17 +178,17 @@ impl World {
             return;
         };
         // A group's copies on one node share their pages and their disk, so they are lost together.
-        let shares_disk = |other: &Place| {
+        let shares_disk = |other: &SegmentAddress| {
             !stage.rules.without_page_holders && stage.places.get(other) == stage.places.get(&place)
         };
-        let lost: Vec<Place> = members
+        let lost: Vec<SegmentAddress> = members
             .into_iter()
             .filter(|other| *other == place || shares_disk(other))
             .collect();
         let sets = stage.catalog.groups.get(&group).map(|m| m.sets.clone());
         let is_too_many = sets.into_iter().flatten().any(|set| {
             let is_lost = |copy: &&u32| {
-                let other = Place {
+                let other = SegmentAddress {
                     group,
                     copy: **copy,
                 };
@@ -212,7 +212,7 @@ impl World {
 
     /// Corrupts a segment on a stopped node: it loses one synced record or its log's tail, including promised epochs and log
     /// truncations. Only one copy per protection group at a time, because recovery and write quorums overlap in two.
-    fn flip(&mut self, node: usize, place: Place) {
+    fn flip(&mut self, node: usize, place: SegmentAddress) {
         let stage = &mut self.stage;
         let others = stage.damaged.keys().filter(|d| d.group == place.group);
         let most = if stage.rules.damages_two { 2 } else { 1 };
@@ -229,7 +229,7 @@ impl World {
         let after = disk.content();
         let lost = before.records.iter();
         let lost = lost.filter(|(lsn, _)| !after.records.contains_key(lsn));
-        let damage = Damage {
+        let damage = LostSegmentData {
             records: lost.map(|(lsn, r)| (*lsn, r.header.epoch)).collect(),
             promised: before.state.promised,
             history: before.state.history.epoch(),

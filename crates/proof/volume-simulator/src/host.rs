@@ -2,70 +2,70 @@
 
 use quorate_volume::protocol::GroupIndex;
 
-use crate::message::Body;
-use crate::opener::Opener;
-use crate::session::Session;
-use crate::stage::Stage;
+use crate::message::MessageBody;
+use crate::recovery_driver::RecoveryDriver;
+use crate::shared_state::SimulationState;
+use crate::writer_session::WriterSession;
 
 #[derive(Debug, Default)]
-pub(crate) enum Role {
+pub(crate) enum HostRole {
     #[default]
     Idle,
-    Opening(Opener),
-    Writing(Box<Session>),
+    Opening(RecoveryDriver),
+    Writing(Box<WriterSession>),
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Host {
-    pub(crate) role: Role,
+pub(crate) struct DatabaseHost {
+    pub(crate) role: HostRole,
     /// The process is paused until this time; incoming messages are handled afterwards.
     pub(crate) paused_until: u64,
 }
 
-impl Host {
-    pub(crate) fn open(&mut self, stage: &mut Stage) {
-        self.role = Role::Opening(Opener::begin(stage));
+impl DatabaseHost {
+    pub(crate) fn open(&mut self, stage: &mut SimulationState) {
+        self.role = HostRole::Opening(RecoveryDriver::begin(stage));
     }
 
-    pub(crate) fn session(&self) -> Option<&Session> {
+    pub(crate) fn session(&self) -> Option<&WriterSession> {
         match &self.role {
-            Role::Writing(session) => Some(session),
-            Role::Idle | Role::Opening(_) => None,
+            HostRole::Writing(session) => Some(session),
+            HostRole::Idle | HostRole::Opening(_) => None,
         }
     }
 
     /// Whether this simulated host is opening or writing the volume at the catalog's latest epoch.
-    pub(crate) fn is_last(&self, stage: &Stage) -> bool {
+    pub(crate) fn is_last(&self, stage: &SimulationState) -> bool {
         let epoch = match &self.role {
-            Role::Idle => return false,
-            Role::Opening(opener) => opener.epoch,
-            Role::Writing(session) => session.epoch(),
+            HostRole::Idle => return false,
+            HostRole::Opening(opener) => opener.epoch,
+            HostRole::Writing(session) => session.epoch(),
         };
         epoch == stage.catalog.epoch
     }
 
-    pub(crate) fn tick(&mut self, stage: &mut Stage) {
+    pub(crate) fn tick(&mut self, stage: &mut SimulationState) {
         let is_last = self.is_last(stage);
         let hears = stage.is_quiet || stage.chance.percent(2);
         match &mut self.role {
-            Role::Idle => {}
-            Role::Opening(opener) => {
+            HostRole::Idle => {}
+            HostRole::Opening(opener) => {
                 if opener.has_failed(stage.now) {
                     if is_last || (!stage.is_quiet && stage.chance.percent(50)) {
                         self.open(stage);
                     } else {
-                        self.role = Role::Idle;
+                        self.role = HostRole::Idle;
                     }
                     return;
                 }
                 opener.ask(stage);
             }
-            Role::Writing(session) => {
+            HostRole::Writing(session) => {
                 if session.is_fenced || (!is_last && hears) {
                     stage.counts.fenced += 1;
                     let epoch = session.epoch();
                     stage.trace(|| format!("epoch {epoch} ends"));
-                    self.role = Role::Idle;
+                    self.role = HostRole::Idle;
                     return;
                 }
                 session.tick(stage);
@@ -74,40 +74,44 @@ impl Host {
     }
 
     /// Handles a message. Returns true if that made this host the writer.
-    pub(crate) fn handle(&mut self, body: Body, stage: &mut Stage) -> bool {
+    pub(crate) fn handle(&mut self, body: MessageBody, stage: &mut SimulationState) -> bool {
         match (&mut self.role, body) {
             (
-                Role::Opening(opener),
-                Body::Sealed {
+                HostRole::Opening(opener),
+                MessageBody::Sealed {
                     from,
                     epochs,
                     result,
                 },
             ) => opener.sealed(from, epochs, result, stage),
-            (Role::Opening(opener), Body::Reached(reached)) => opener.reached(reached),
-            (Role::Writing(session), Body::Reached(reached)) => {
+            (HostRole::Opening(opener), MessageBody::Reached(reached)) => opener.reached(reached),
+            (HostRole::Writing(session), MessageBody::Reached(reached)) => {
                 session.reached(reached, stage);
             }
             _ => {}
         }
-        let Role::Opening(opener) = &self.role else {
+        let HostRole::Opening(opener) = &self.role else {
             return false;
         };
         let Some(writer) = opener.finished(stage) else {
             return false;
         };
         let keeps = stage.chance.percent(50);
-        self.role = Role::Writing(Box::new(Session::begin(writer, keeps)));
+        self.role = HostRole::Writing(Box::new(WriterSession::begin(writer, keeps)));
         true
     }
 
     /// Whether this host, as the latest epoch's writer, allows a protection group to drop the segment that is being replaced.
-    pub(crate) fn lets_go(&self, group: GroupIndex, stage: &mut Stage) -> bool {
+    pub(crate) fn allows_segment_drop(
+        &self,
+        group: GroupIndex,
+        stage: &mut SimulationState,
+    ) -> bool {
         let filled = !stage.rules.settles_unfilled;
         let Some(session) = self.session() else {
             return false;
         };
-        let membership = session.lets_go(group, filled);
-        membership.is_some_and(|of| stage.catalog.keep_new(group, session.epoch(), of))
+        let membership = session.allows_segment_drop(group, filled);
+        membership.is_some_and(|of| stage.catalog.finish_replacement(group, session.epoch(), of))
     }
 }

@@ -12,27 +12,27 @@
 //! Must not decide anything that the protocol decides.
 
 mod catalog;
-mod chance;
 mod checks;
 mod controller;
 mod disk;
 mod faults;
+mod ground_truth;
 mod host;
-mod ledger;
-mod live;
+mod injected_bugs;
 mod message;
 mod network;
 mod node;
-mod opener;
 mod page_holder;
 mod reader;
-mod rules;
+mod recovery_driver;
+mod rng;
 mod run;
-mod session;
-mod stage;
-mod world;
+mod running_segment;
+mod shared_state;
+mod simulation;
+mod writer_session;
 
-pub use checks::Breach;
-pub use rules::Rules;
+pub use checks::InvariantViolation;
+pub use injected_bugs::InjectedBugs;
 pub use run::{RunResult, run_seed};
-pub use stage::Counts;
+pub use shared_state::EventCounters;

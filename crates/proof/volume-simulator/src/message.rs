@@ -2,45 +2,45 @@
 
 use bytes::Bytes;
 use quorate_volume::protocol::{
-    Adopt, Append, Complete, CutHistory, GroupIndex, Lsn, PageId, Pull, Record, Refusal, Sealed,
-    VolumeEpoch, WriterEpochs,
+    AdoptTruncations, AppendMessage, DurablePoint, GossipPull, GroupIndex, Lsn, PageId, RedoRecord,
+    SegmentLogReport, SegmentRejection, TruncationHistory, VolumeEpoch, WriterEpochs,
 };
 
-use crate::live::Pages;
+use crate::running_segment::SegmentPages;
 
 /// The index of a node, host or reader, in one shared numbering.
-pub(crate) type Endpoint = usize;
+pub(crate) type NetworkAddress = usize;
 
 /// One copy of one protection group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct SegmentAddress {
     pub(crate) group: GroupIndex,
     pub(crate) copy: u32,
 }
 
 /// A segment's reply to a writer, which reports how far its log reaches.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Reached {
-    pub(crate) from: Place,
+pub(crate) struct SegmentProgressReply {
+    pub(crate) from: SegmentAddress,
     pub(crate) epochs: WriterEpochs,
     /// The node's boot count: a segment may have fewer records after a restart.
     pub(crate) boot: u64,
-    pub(crate) result: Result<Lsn, Refusal>,
+    pub(crate) result: Result<Lsn, SegmentRejection>,
 }
 
 /// A segment's reply to a peer's gossip request for missing log records.
 #[derive(Debug, Clone)]
-pub(crate) struct Followers {
-    pub(crate) history: Option<CutHistory>,
-    pub(crate) records: Vec<Record>,
-    pub(crate) complete: Complete,
+pub(crate) struct GossipReply {
+    pub(crate) history: Option<TruncationHistory>,
+    pub(crate) records: Vec<RedoRecord>,
+    pub(crate) complete: DurablePoint,
     /// The peer's base LSN and pages, if the requester lacks records that were coalesced into them.
-    pub(crate) pages: Option<(Lsn, Pages)>,
+    pub(crate) pages: Option<(Lsn, SegmentPages)>,
 }
 
 /// A request for a page as of a volume snapshot (read view).
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Read {
+pub(crate) struct PageReadRequest {
     pub(crate) view: u64,
     pub(crate) page: PageId,
     /// The protection group's last record in the snapshot being read.
@@ -52,7 +52,7 @@ pub(crate) struct Read {
 
 /// A simulated segment's reply to a page read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Page {
+pub(crate) enum PageReadReply {
     Value(Bytes),
     /// The segment lacks log records that the read needs.
     Behind,
@@ -63,53 +63,53 @@ pub(crate) enum Page {
 }
 
 #[derive(Debug, Clone)]
-pub(crate) enum Body {
+pub(crate) enum MessageBody {
     Append {
-        to: Place,
-        message: Append,
+        to: SegmentAddress,
+        message: AppendMessage,
         read_point: Lsn,
     },
     Adopt {
-        to: Place,
-        message: Adopt,
+        to: SegmentAddress,
+        message: AdoptTruncations,
     },
-    Reached(Reached),
+    Reached(SegmentProgressReply),
     Seal {
-        to: Place,
+        to: SegmentAddress,
         epochs: WriterEpochs,
     },
     Sealed {
-        from: Place,
+        from: SegmentAddress,
         epochs: WriterEpochs,
-        result: Result<Sealed, Refusal>,
+        result: Result<SegmentLogReport, SegmentRejection>,
     },
     Pull {
-        to: Place,
-        asker: Place,
+        to: SegmentAddress,
+        asker: SegmentAddress,
         boot: u64,
-        pull: Pull,
+        pull: GossipPull,
         wants_pages: bool,
     },
     Pulled {
-        to: Place,
+        to: SegmentAddress,
         boot: u64,
-        followers: Followers,
+        followers: GossipReply,
     },
     Poll {
-        to: Place,
+        to: SegmentAddress,
         view: u64,
     },
     Polled {
-        from: Place,
+        from: SegmentAddress,
         view: u64,
-        sealed: Sealed,
+        sealed: SegmentLogReport,
     },
     Read {
-        to: Place,
-        read: Read,
+        to: SegmentAddress,
+        read: PageReadRequest,
     },
     ReadPage {
-        read: Read,
-        page: Page,
+        read: PageReadRequest,
+        page: PageReadReply,
     },
 }

@@ -2,22 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use crate::chance::Chance;
-use crate::message::Endpoint;
+use crate::message::NetworkAddress;
+use crate::rng::SeededRng;
 
 #[derive(Debug, Default)]
-pub(crate) struct Network {
+pub(crate) struct SimulatedNetwork {
     drop_per_mille: u64,
     repeat_per_mille: u64,
     late_per_mille: u64,
     late_ms: u64,
-    cut: BTreeSet<(Endpoint, Endpoint)>,
+    cut: BTreeSet<(NetworkAddress, NetworkAddress)>,
 }
 
-impl Network {
-    pub(crate) fn of_seed(chance: &mut Chance) -> Network {
+impl SimulatedNetwork {
+    pub(crate) fn of_seed(chance: &mut SeededRng) -> SimulatedNetwork {
         let mut one_of = |of: &[u64]| chance.pick(of).unwrap_or_default();
-        Network {
+        SimulatedNetwork {
             drop_per_mille: one_of(&[0, 5, 30, 100]),
             repeat_per_mille: one_of(&[0, 10, 50]),
             late_per_mille: one_of(&[0, 20, 100]),
@@ -29,9 +29,9 @@ impl Network {
     /// The delay in ms of each delivery of a message.
     pub(crate) fn arrivals(
         &self,
-        from: Endpoint,
-        to: Endpoint,
-        chance: &mut Chance,
+        from: NetworkAddress,
+        to: NetworkAddress,
+        chance: &mut SeededRng,
         is_quiet: bool,
     ) -> Vec<u64> {
         if is_quiet {
@@ -56,7 +56,7 @@ impl Network {
     }
 
     /// Partitions the endpoints in `one` from all others below `others`, in both directions or in one.
-    pub(crate) fn cut(&mut self, one: &BTreeSet<Endpoint>, others: usize, both_ways: bool) {
+    pub(crate) fn cut(&mut self, one: &BTreeSet<NetworkAddress>, others: usize, both_ways: bool) {
         for inside in one {
             for outside in (0..others).filter(|outside| !one.contains(outside)) {
                 self.cut.insert((*inside, outside));

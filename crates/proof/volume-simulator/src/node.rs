@@ -3,44 +3,44 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_volume::protocol::{
-    Append, GroupIndex, Lsn, Membership, PagesDuty, VolumeEpoch, WriterEpochs,
+    AppendMessage, GroupIndex, GroupMembership, Lsn, SegmentPagesAction, VolumeEpoch, WriterEpochs,
 };
 
-use crate::chance::Chance;
-use crate::disk::{Disk, Entry};
-use crate::live::Live;
-use crate::message::{Body, Endpoint, Place, Reached};
-use crate::rules::Rules;
+use crate::disk::{SegmentDisk, SegmentLogEntry};
+use crate::injected_bugs::InjectedBugs;
+use crate::message::{MessageBody, NetworkAddress, SegmentAddress, SegmentProgressReply};
+use crate::rng::SeededRng;
+use crate::running_segment::RunningSegment;
 
 #[derive(Debug)]
-pub(crate) struct Node {
+pub(crate) struct StorageNode {
     pub(crate) zone: usize,
     pub(crate) up: bool,
     /// The number of times that this simulated node has started.
     pub(crate) boot: u64,
     pub(crate) sync_ms: u64,
-    pub(crate) disks: BTreeMap<Place, Disk>,
-    pub(crate) copies: BTreeMap<Place, Live>,
+    pub(crate) disks: BTreeMap<SegmentAddress, SegmentDisk>,
+    pub(crate) copies: BTreeMap<SegmentAddress, RunningSegment>,
     /// The node's possibly stale view of each protection group's set of copies.
-    pub(crate) memberships: BTreeMap<GroupIndex, Membership>,
+    pub(crate) memberships: BTreeMap<GroupIndex, GroupMembership>,
     /// For each segment on this node, the highest writer epoch that it has confirmed in a reply. It must refuse lower epochs from
     /// then on.
-    pub(crate) promised: BTreeMap<Place, VolumeEpoch>,
+    pub(crate) promised: BTreeMap<SegmentAddress, VolumeEpoch>,
     /// Log entries that are written but not yet synced.
-    log: VecDeque<(Place, Entry)>,
+    log: VecDeque<(SegmentAddress, SegmentLogEntry)>,
     handed: u64,
     synced: u64,
     is_syncing: bool,
     /// Queued replies, each with the log position that must be synced before it is sent.
-    waiting: VecDeque<(u64, Endpoint, Body)>,
+    waiting: VecDeque<(u64, NetworkAddress, MessageBody)>,
 }
 
 /// A simulated node's outgoing messages, each with its destination.
-pub(crate) type Out = Vec<(Endpoint, Body)>;
+pub(crate) type OutgoingMessages = Vec<(NetworkAddress, MessageBody)>;
 
-impl Node {
-    pub(crate) fn new(zone: usize, sync_ms: u64) -> Node {
-        Node {
+impl StorageNode {
+    pub(crate) fn new(zone: usize, sync_ms: u64) -> StorageNode {
+        StorageNode {
             zone,
             up: true,
             boot: 1,
@@ -57,15 +57,16 @@ impl Node {
         }
     }
 
-    pub(crate) fn place(&mut self, place: Place) {
-        let disk = Disk::default();
+    pub(crate) fn place(&mut self, place: SegmentAddress) {
+        let disk = SegmentDisk::default();
         if self.up {
-            self.copies.insert(place, Live::start(disk.content()));
+            self.copies
+                .insert(place, RunningSegment::start(disk.content()));
         }
         self.disks.insert(place, disk);
     }
 
-    pub(crate) fn remove(&mut self, place: Place) {
+    pub(crate) fn remove(&mut self, place: SegmentAddress) {
         self.copies.remove(&place);
         self.disks.remove(&place);
         self.promised.remove(&place);
@@ -75,28 +76,28 @@ impl Node {
     /// dropped.
     pub(crate) fn handle(
         &mut self,
-        from: Endpoint,
-        body: Body,
+        from: NetworkAddress,
+        body: MessageBody,
         pull_records_max: usize,
-        rules: Rules,
-        out: &mut Out,
-    ) -> Option<(Place, usize)> {
+        rules: InjectedBugs,
+        out: &mut OutgoingMessages,
+    ) -> Option<(SegmentAddress, usize)> {
         let place = match &body {
-            Body::Read { to, .. }
-            | Body::Pull {
+            MessageBody::Read { to, .. }
+            | MessageBody::Pull {
                 to,
                 wants_pages: true,
                 ..
             } => self.page_holder(*to),
-            Body::Append { to, .. }
-            | Body::Adopt { to, .. }
-            | Body::Seal { to, .. }
-            | Body::Pull { to, .. }
-            | Body::Pulled { to, .. }
-            | Body::Poll { to, .. } => *to,
+            MessageBody::Append { to, .. }
+            | MessageBody::Adopt { to, .. }
+            | MessageBody::Seal { to, .. }
+            | MessageBody::Pull { to, .. }
+            | MessageBody::Pulled { to, .. }
+            | MessageBody::Poll { to, .. } => *to,
             _ => return None,
         };
-        let requested = Addressee {
+        let requested = TargetSegment {
             place,
             boot: self.boot,
             duty: self.duty(place),
@@ -104,9 +105,14 @@ impl Node {
         let copy = self.copies.get_mut(&place)?;
         let before = copy.records.len();
         let (entries, answer) = respond(copy, requested, body, pull_records_max, rules);
-        let added = entries.iter().filter(|e| matches!(e, Entry::Record(_)));
+        let added = entries
+            .iter()
+            .filter(|e| matches!(e, SegmentLogEntry::Record(_)));
         let voided = (before + added.count()).saturating_sub(copy.records.len());
-        let voided = if entries.iter().any(|e| matches!(e, Entry::Pages { .. })) {
+        let voided = if entries
+            .iter()
+            .any(|e| matches!(e, SegmentLogEntry::Pages { .. }))
+        {
             0
         } else {
             voided
@@ -118,13 +124,19 @@ impl Node {
         Some((place, voided))
     }
 
-    pub(crate) fn hand(&mut self, place: Place, entries: Vec<Entry>) {
+    pub(crate) fn hand(&mut self, place: SegmentAddress, entries: Vec<SegmentLogEntry>) {
         self.handed += entries.len() as u64;
         self.log
             .extend(entries.into_iter().map(|entry| (place, entry)));
     }
 
-    fn leave(&mut self, to: Endpoint, answer: Body, rules: Rules, out: &mut Out) {
+    fn leave(
+        &mut self,
+        to: NetworkAddress,
+        answer: MessageBody,
+        rules: InjectedBugs,
+        out: &mut OutgoingMessages,
+    ) {
         if rules.answers_before_sync || self.handed == self.synced {
             self.let_out(to, answer, out);
         } else {
@@ -132,8 +144,8 @@ impl Node {
         }
     }
 
-    fn let_out(&mut self, to: Endpoint, answer: Body, out: &mut Out) {
-        if let Body::Sealed {
+    fn let_out(&mut self, to: NetworkAddress, answer: MessageBody, out: &mut OutgoingMessages) {
+        if let MessageBody::Sealed {
             from,
             epochs,
             result: Ok(_),
@@ -154,7 +166,7 @@ impl Node {
         Some((self.sync_ms, self.handed))
     }
 
-    pub(crate) fn end_sync(&mut self, up_to: u64, out: &mut Out) {
+    pub(crate) fn end_sync(&mut self, up_to: u64, out: &mut OutgoingMessages) {
         self.is_syncing = false;
         while self.synced < up_to {
             let Some((place, entry)) = self.log.pop_front() else {
@@ -177,7 +189,7 @@ impl Node {
     }
 
     /// Crashes the node. A prefix of the unsynced entries survives.
-    pub(crate) fn crash(&mut self, chance: &mut Chance) {
+    pub(crate) fn crash(&mut self, chance: &mut SeededRng) {
         let kept = chance.below(self.log.len() + 1);
         for (place, entry) in self.log.drain(..).take(kept) {
             if let Some(disk) = self.disks.get_mut(&place) {
@@ -196,29 +208,29 @@ impl Node {
         self.boot += 1;
         let found = self.disks.iter();
         self.copies = found
-            .map(|(place, disk)| (*place, Live::start(disk.content())))
+            .map(|(place, disk)| (*place, RunningSegment::start(disk.content())))
             .collect();
     }
 }
 
 /// The volume segment that a message is addressed to.
 #[derive(Clone, Copy)]
-struct Addressee {
-    place: Place,
+struct TargetSegment {
+    place: SegmentAddress,
     boot: u64,
-    duty: PagesDuty,
+    duty: SegmentPagesAction,
 }
 
 /// Handles a message for a volume segment. Returns the log entries to sync, and the reply.
 fn respond(
-    copy: &mut Live,
-    Addressee { place, boot, duty }: Addressee,
-    body: Body,
+    copy: &mut RunningSegment,
+    TargetSegment { place, boot, duty }: TargetSegment,
+    body: MessageBody,
     pull_records_max: usize,
-    rules: Rules,
-) -> (Vec<Entry>, Option<Body>) {
+    rules: InjectedBugs,
+) -> (Vec<SegmentLogEntry>, Option<MessageBody>) {
     let reached = |epochs: WriterEpochs, result| {
-        Body::Reached(Reached {
+        MessageBody::Reached(SegmentProgressReply {
             from: place,
             epochs,
             boot,
@@ -226,12 +238,12 @@ fn respond(
         })
     };
     match body {
-        Body::Append {
+        MessageBody::Append {
             message,
             read_point,
             ..
         } => append(copy, &message, read_point, rules, reached),
-        Body::Adopt { message, .. } => match copy.segment.adopt(&message) {
+        MessageBody::Adopt { message, .. } => match copy.segment.adopt(&message) {
             Ok(stored) => {
                 let entries = copy.store(&stored, &[], rules);
                 let answer = reached(message.epochs, Ok(copy.segment.scl()));
@@ -239,20 +251,20 @@ fn respond(
             }
             Err(refusal) => (Vec::new(), Some(reached(message.epochs, Err(refusal)))),
         },
-        Body::Seal { epochs, .. } => {
+        MessageBody::Seal { epochs, .. } => {
             let from = place;
             let (entries, result) = match copy.segment.seal(epochs) {
                 Ok((sealed, stored)) => (copy.store(&stored, &[], rules), Ok(sealed)),
                 Err(refusal) => (Vec::new(), Err(refusal)),
             };
-            let answer = Body::Sealed {
+            let answer = MessageBody::Sealed {
                 from,
                 epochs,
                 result,
             };
             (entries, Some(answer))
         }
-        Body::Pull {
+        MessageBody::Pull {
             asker,
             boot,
             pull,
@@ -260,7 +272,7 @@ fn respond(
             ..
         } => {
             let followers = copy.followers(pull, wants_pages, pull_records_max);
-            let answer = Body::Pulled {
+            let answer = MessageBody::Pulled {
                 to: asker,
                 boot,
                 followers,
@@ -268,34 +280,37 @@ fn respond(
             (Vec::new(), Some(answer))
         }
         // Drop a gossip reply if the requesting node has restarted since its request.
-        Body::Pulled {
+        MessageBody::Pulled {
             boot: of,
             followers,
             ..
         } if of == boot => (copy.pulled(followers, duty, rules), None),
-        Body::Poll { view, .. } => {
-            let reported = copy.as_sealed().map(|sealed| Body::Polled {
+        MessageBody::Poll { view, .. } => {
+            let reported = copy.as_sealed().map(|sealed| MessageBody::Polled {
                 from: place,
                 view,
                 sealed,
             });
             (Vec::new(), reported)
         }
-        Body::Read { read, .. } => {
+        MessageBody::Read { read, .. } => {
             let page = copy.read(&read, rules);
-            (Vec::new(), Some(Body::ReadPage { read, page }))
+            (Vec::new(), Some(MessageBody::ReadPage { read, page }))
         }
         _ => (Vec::new(), None),
     }
 }
 
 fn append(
-    copy: &mut Live,
-    message: &Append,
+    copy: &mut RunningSegment,
+    message: &AppendMessage,
     read_point: Lsn,
-    rules: Rules,
-    reached: impl Fn(WriterEpochs, Result<Lsn, quorate_volume::protocol::Refusal>) -> Body,
-) -> (Vec<Entry>, Option<Body>) {
+    rules: InjectedBugs,
+    reached: impl Fn(
+        WriterEpochs,
+        Result<Lsn, quorate_volume::protocol::SegmentRejection>,
+    ) -> MessageBody,
+) -> (Vec<SegmentLogEntry>, Option<MessageBody>) {
     match copy.segment.append(message) {
         Ok(stored) => {
             let entries = copy.store(&stored, &message.records, rules);

@@ -3,17 +3,18 @@
 use std::collections::BTreeMap;
 
 use quorate_volume::protocol::{
-    CutHistory, GroupIndex, GroupSizes, Lsn, Membership, PageId, Sealed, Writer, find,
+    GroupIndex, GroupMembership, GroupSizes, Lsn, PageId, SegmentLogReport, TruncationHistory,
+    WriterStateMachine, find,
 };
 
-use crate::checks::{Breach, page_is_right};
-use crate::message::{Body, Page, Place, Read};
-use crate::stage::Stage;
+use crate::checks::{InvariantViolation, page_is_right};
+use crate::message::{MessageBody, PageReadReply, PageReadRequest, SegmentAddress};
+use crate::shared_state::SimulationState;
 
 #[derive(Debug)]
 struct ReaderPoll {
-    memberships: BTreeMap<GroupIndex, Membership>,
-    answers: BTreeMap<GroupIndex, BTreeMap<u32, Sealed>>,
+    memberships: BTreeMap<GroupIndex, GroupMembership>,
+    answers: BTreeMap<GroupIndex, BTreeMap<u32, SegmentLogReport>>,
     /// The highest LSN that was acknowledged before the reader began to open its snapshot (view) of the volume. That snapshot must
     /// include it.
     acknowledged: Lsn,
@@ -28,7 +29,7 @@ struct ReaderPoll {
 #[derive(Debug)]
 struct ReaderView {
     at: Lsn,
-    history: CutHistory,
+    history: TruncationHistory,
     tails: BTreeMap<GroupIndex, Lsn>,
     of_writer: bool,
     /// Whether the protocol's guarantees apply to this read view.
@@ -37,7 +38,7 @@ struct ReaderView {
 }
 
 #[derive(Debug, Default)]
-enum Role {
+enum ReaderPhase {
     #[default]
     Idle,
     Looking(ReaderPoll),
@@ -45,40 +46,47 @@ enum Role {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Reader {
-    role: Role,
+pub(crate) struct SimulatedReader {
+    role: ReaderPhase,
     /// The read view's id; replies for other views are ignored.
     view: u64,
 }
 
-impl Reader {
+impl SimulatedReader {
     /// Advances the simulated volume reader by one step. `number` is an unused id for a snapshot (view).
-    pub(crate) fn tick(&mut self, number: u64, writer: Option<&Writer>, stage: &mut Stage) {
+    pub(crate) fn tick(
+        &mut self,
+        number: u64,
+        writer: Option<&WriterStateMachine>,
+        stage: &mut SimulationState,
+    ) {
         match &self.role {
-            Role::Idle if stage.is_quiet || stage.chance.percent(30) => {
+            ReaderPhase::Idle if stage.is_quiet || stage.chance.percent(30) => {
                 self.view = number;
                 match writer.filter(|_| stage.chance.percent(60)) {
                     Some(writer) => self.view_of(writer, stage),
                     None => self.poll(stage),
                 }
             }
-            Role::Idle => {}
-            Role::Looking(poll) if stage.now >= poll.gives_up => self.role = Role::Idle,
-            Role::Looking(_) => {}
-            Role::Viewing(view) if stage.now >= view.ends => self.end(stage),
-            Role::Viewing(_) => self.ask(stage),
+            ReaderPhase::Idle => {}
+            ReaderPhase::Looking(poll) if stage.now >= poll.gives_up => {
+                self.role = ReaderPhase::Idle
+            }
+            ReaderPhase::Looking(_) => {}
+            ReaderPhase::Viewing(view) if stage.now >= view.ends => self.end(stage),
+            ReaderPhase::Viewing(_) => self.ask(stage),
         }
     }
 
-    fn end(&mut self, stage: &mut Stage) {
+    fn end(&mut self, stage: &mut SimulationState) {
         stage.views.remove(&self.view);
-        self.role = Role::Idle;
+        self.role = ReaderPhase::Idle;
     }
 
-    fn view_of(&mut self, writer: &Writer, stage: &mut Stage) {
+    fn view_of(&mut self, writer: &WriterStateMachine, stage: &mut SimulationState) {
         let tails = writer.groups().map(|g| (g, writer.complete(g).tail));
         stage.views.insert(self.view, writer.vdl());
-        self.role = Role::Viewing(ReaderView {
+        self.role = ReaderPhase::Viewing(ReaderView {
             at: writer.vdl(),
             history: writer.history().clone(),
             tails: tails.collect(),
@@ -88,11 +96,11 @@ impl Reader {
         });
     }
 
-    fn poll(&mut self, stage: &mut Stage) {
+    fn poll(&mut self, stage: &mut SimulationState) {
         let memberships = stage.catalog.groups.clone();
         ask_all(self.view, &memberships, stage);
         let is_intact = stage.damaged.is_empty();
-        self.role = Role::Looking(ReaderPoll {
+        self.role = ReaderPhase::Looking(ReaderPoll {
             memberships,
             answers: BTreeMap::new(),
             acknowledged: stage.ledger.acknowledged_max(),
@@ -102,8 +110,8 @@ impl Reader {
         });
     }
 
-    fn ask(&self, stage: &mut Stage) {
-        let Role::Viewing(view) = &self.role else {
+    fn ask(&self, stage: &mut SimulationState) {
+        let ReaderPhase::Viewing(view) = &self.role else {
             return;
         };
         let pages = stage.pages_per_group * view.tails.len() as u64;
@@ -113,30 +121,35 @@ impl Reader {
         let Some(to) = stage.chance.pick(&places) else {
             return;
         };
-        let read = Read {
+        let read = PageReadRequest {
             view: self.view,
             page,
             need: view.tails.get(&group).copied().unwrap_or_default(),
             at: view.at,
             epoch: view.history.epoch(),
         };
-        stage.send(to, Body::Read { to, read });
+        stage.send(to, MessageBody::Read { to, read });
     }
 
-    pub(crate) fn handle(&mut self, body: Body, stage: &mut Stage) {
+    pub(crate) fn handle(&mut self, body: MessageBody, stage: &mut SimulationState) {
         match body {
-            Body::Polled { from, view, sealed } if view == self.view => {
+            MessageBody::Polled { from, view, sealed } if view == self.view => {
                 self.polled(from, sealed, stage);
             }
-            Body::ReadPage { read, page } if read.view == self.view => {
+            MessageBody::ReadPage { read, page } if read.view == self.view => {
                 self.read(&read, page, stage);
             }
             _ => {}
         }
     }
 
-    fn polled(&mut self, from: Place, sealed: Sealed, stage: &mut Stage) {
-        let Role::Looking(poll) = &mut self.role else {
+    fn polled(
+        &mut self,
+        from: SegmentAddress,
+        sealed: SegmentLogReport,
+        stage: &mut SimulationState,
+    ) {
+        let ReaderPhase::Looking(poll) = &mut self.role else {
             return;
         };
         let group = poll.answers.entry(from.group).or_default();
@@ -151,7 +164,7 @@ impl Reader {
         }
         // Give up if a protection group's set of copies has changed: the former copies may lack later writes.
         if poll.memberships != stage.catalog.groups {
-            self.role = Role::Idle;
+            self.role = ReaderPhase::Idle;
             return;
         }
         // A protection group that replied early may lack records below a durable LSN that another group reported later. A query
@@ -172,10 +185,10 @@ impl Reader {
         let acknowledged = poll.acknowledged;
         if was_intact && found.vdl < acknowledged {
             let view = found.vdl;
-            stage.check(Err(Breach::ViewBehind { acknowledged, view }));
+            stage.check(Err(InvariantViolation::ViewBehind { acknowledged, view }));
         }
         stage.counts.found_views += 1;
-        self.role = Role::Viewing(ReaderView {
+        self.role = ReaderPhase::Viewing(ReaderView {
             at: found.vdl,
             history: found.history,
             tails: found.tails,
@@ -185,38 +198,42 @@ impl Reader {
         });
     }
 
-    fn read(&mut self, read: &Read, page: Page, stage: &mut Stage) {
-        let Role::Viewing(view) = &self.role else {
+    fn read(&mut self, read: &PageReadRequest, page: PageReadReply, stage: &mut SimulationState) {
+        let ReaderPhase::Viewing(view) = &self.role else {
             return;
         };
         match page {
-            Page::Value(_) if !view.is_sure => {}
-            Page::Value(value) => {
+            PageReadReply::Value(_) if !view.is_sure => {}
+            PageReadReply::Value(value) => {
                 stage.counts.reads += 1;
                 let history = view.history.clone();
                 let at = view.at;
                 let checked = page_is_right(&stage.ledger, read.page, &history, at, &value);
                 stage.check(checked);
             }
-            Page::Overruled if view.of_writer => {
+            PageReadReply::Overruled if view.of_writer => {
                 let text = format!("the view of {} at {} is overruled", read.epoch, read.at);
-                stage.check(Err(Breach::Overruled(text)));
+                stage.check(Err(InvariantViolation::Overruled(text)));
             }
-            Page::Overruled | Page::TooOld => self.end(stage),
-            Page::Behind => {}
+            PageReadReply::Overruled | PageReadReply::TooOld => self.end(stage),
+            PageReadReply::Behind => {}
         }
     }
 }
 
 /// Asks every segment for its complete LSN, to open a snapshot (view) of the volume.
-fn ask_all(view: u64, memberships: &BTreeMap<GroupIndex, Membership>, stage: &mut Stage) {
+fn ask_all(
+    view: u64,
+    memberships: &BTreeMap<GroupIndex, GroupMembership>,
+    stage: &mut SimulationState,
+) {
     for (group, membership) in memberships {
         for copy in membership.copies() {
-            let to = Place {
+            let to = SegmentAddress {
                 group: *group,
                 copy,
             };
-            stage.send(to, Body::Poll { to, view });
+            stage.send(to, MessageBody::Poll { to, view });
         }
     }
 }

@@ -2,12 +2,12 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use quorate_volume::protocol::PagesDuty;
+use quorate_volume::protocol::SegmentPagesAction;
 
-use crate::checks::Breach;
-use crate::rules::Rules;
-use crate::stage::Counts;
-use crate::world::World;
+use crate::checks::InvariantViolation;
+use crate::injected_bugs::InjectedBugs;
+use crate::shared_state::EventCounters;
+use crate::simulation::Simulation;
 
 /// How long faults go on, in simulated ms.
 const FAULTS_MS: u64 = 2_000;
@@ -18,11 +18,11 @@ const QUIET_MS: u64 = 4_000;
 #[derive(Debug, Clone)]
 pub struct RunResult {
     /// The violated guarantees. The simulation stops at the first.
-    pub breaches: Vec<Breach>,
+    pub breaches: Vec<InvariantViolation>,
     /// The event trace, if requested.
     pub story: Vec<String>,
     /// Counters of what happened in the simulation.
-    pub counts: Counts,
+    pub counts: EventCounters,
     /// A hash of the simulation's events, to check determinism.
     pub hash: u64,
     /// How long the volume took to recover, in simulated ms.
@@ -31,14 +31,14 @@ pub struct RunResult {
 
 /// Simulates a volume with one random seed.
 #[must_use]
-pub fn run_seed(seed: u64, rules: Rules, with_story: bool) -> RunResult {
-    let mut world = World::new(seed, rules, with_story);
+pub fn run_seed(seed: u64, rules: InjectedBugs, with_story: bool) -> RunResult {
+    let mut world = Simulation::new(seed, rules, with_story);
     let ran = catch_unwind(AssertUnwindSafe(|| world.run()));
     let mut breaches = std::mem::take(&mut world.stage.breaches);
     let quiet_ms = ran.unwrap_or_else(|panic| {
         let said = panic.downcast_ref::<String>().cloned();
         let said = said.or_else(|| panic.downcast_ref::<&str>().map(|s| (*s).to_owned()));
-        breaches.push(Breach::Panicked(said.unwrap_or_default()));
+        breaches.push(InvariantViolation::Panicked(said.unwrap_or_default()));
         0
     });
     RunResult {
@@ -50,13 +50,13 @@ pub fn run_seed(seed: u64, rules: Rules, with_story: bool) -> RunResult {
     }
 }
 
-impl World {
+impl Simulation {
     fn run(&mut self) -> u64 {
         while self.stage.now < FAULTS_MS && self.stage.breaches.is_empty() && self.step() {}
         if !self.stage.breaches.is_empty() {
             return 0;
         }
-        self.calm();
+        self.heal_all();
         let from = self.stage.now;
         while self.stage.breaches.is_empty() && self.step() {
             if self.is_right() {
@@ -65,14 +65,14 @@ impl World {
             }
             if self.stage.now > from + QUIET_MS {
                 let why = self.why_not();
-                self.stage.check(Err(Breach::Stuck(why)));
+                self.stage.check(Err(InvariantViolation::Stuck(why)));
             }
         }
         0
     }
 
     /// Ends all faults: crashes, partitions and delays.
-    fn calm(&mut self) {
+    fn heal_all(&mut self) {
         self.stage.trace(|| "quiet".to_owned());
         self.stage.is_quiet = true;
         self.network.heal();
@@ -82,14 +82,17 @@ impl World {
         for index in 0..self.nodes.len() {
             self.nodes[index].sync_ms = 1;
             if !self.nodes[index].up {
-                self.schedule(10, crate::world::Event::Restart { node: index });
+                self.schedule(
+                    10,
+                    crate::simulation::SimulationEvent::Restart { node: index },
+                );
             }
         }
     }
 
     /// The latest epoch's writer, once all of its writes are acknowledged.
     fn writer(&self) -> Option<usize> {
-        let is_writer = |host: &crate::host::Host| {
+        let is_writer = |host: &crate::host::DatabaseHost| {
             host.is_last(&self.stage) && host.session().is_some_and(|s| s.is_done())
         };
         self.hosts.iter().position(is_writer)
@@ -110,7 +113,7 @@ impl World {
                     let has_pages = |node: &usize| {
                         matches!(
                             self.nodes[*node].duty(*place),
-                            PagesDuty::Coalesce | PagesDuty::RelyOn(_)
+                            SegmentPagesAction::Coalesce | SegmentPagesAction::RelyOn(_)
                         )
                     };
                     node.is_some_and(has_pages)
@@ -162,22 +165,22 @@ impl World {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::network::Network;
+    use crate::network::SimulatedNetwork;
 
     /// A simulated world of six nodes, without random faults.
-    fn healthy_world() -> World {
-        let worlds = (1..).map(|seed| World::new(seed, Rules::default(), false));
+    fn healthy_world() -> Simulation {
+        let worlds = (1..).map(|seed| Simulation::new(seed, InjectedBugs::default(), false));
         let mut world = worlds
             .into_iter()
             .find(|world| world.nodes.len() == 6 && world.stage.groups > 1)
             .expect("some seed has six nodes");
         world.breaks = false;
         world.pull_percent = 50;
-        world.network = Network::default();
+        world.network = SimulatedNetwork::default();
         world
     }
 
-    fn run_for(world: &mut World, ms: u64) -> Counts {
+    fn run_for(world: &mut Simulation, ms: u64) -> EventCounters {
         let until = world.stage.now + ms;
         while world.stage.now < until && world.step() {}
         assert_eq!(world.stage.breaches, []);

@@ -4,7 +4,9 @@
 
 use std::ops::Range;
 
-use quorate_volume_simulator::{Breach, Counts, Rules, RunResult, run_seed};
+use quorate_volume_simulator::{
+    EventCounters, InjectedBugs, InvariantViolation, RunResult, run_seed,
+};
 
 /// The number of seeds that a test run uses by default.
 const SEEDS_DEFAULT: u64 = 300;
@@ -14,10 +16,10 @@ fn number(name: &str) -> Option<u64> {
 }
 
 /// The rules, with the one that the environment variable `BROKEN` names violated on purpose.
-fn broken() -> Rules {
+fn broken() -> InjectedBugs {
     let name = std::env::var("BROKEN").unwrap_or_default();
     let is = |rule| name == rule;
-    Rules {
+    InjectedBugs {
         acknowledges_at_three: is("acknowledges_at_three"),
         answers_before_sync: is("answers_before_sync"),
         writes_before_adoption: is("writes_before_adoption"),
@@ -37,7 +39,7 @@ fn broken() -> Rules {
 }
 
 fn run(seed: u64) -> RunResult {
-    run_seed(seed, Rules::default(), false)
+    run_seed(seed, InjectedBugs::default(), false)
 }
 
 #[test]
@@ -58,7 +60,7 @@ fn one_seed() {
 fn every_promise_is_kept_in_every_seed() {
     let from = number("FROM").unwrap_or(1);
     let seeds = number("SEEDS").unwrap_or(SEEDS_DEFAULT);
-    let mut all = Counts::default();
+    let mut all = EventCounters::default();
     let mut failed = Vec::new();
     let mut slowest = 0;
     for seed in from..from + seeds {
@@ -87,7 +89,7 @@ fn the_same_seed_is_the_same_run() {
 }
 
 /// Asserts that one of these seeds finds a violation that matches `expected`.
-fn caught(rules: Rules, seeds: Range<u64>, expected: impl Fn(&Breach) -> bool) {
+fn caught(rules: InjectedBugs, seeds: Range<u64>, expected: impl Fn(&InvariantViolation) -> bool) {
     let seen = seeds.clone().find(|seed| {
         let ran = run_seed(*seed, rules, false);
         ran.breaches.iter().any(&expected)
@@ -96,86 +98,95 @@ fn caught(rules: Rules, seeds: Range<u64>, expected: impl Fn(&Breach) -> bool) {
     eprintln!("seen in seed {seen:?}: {rules:?}");
 }
 
-fn is_lost(breach: &Breach) -> bool {
-    matches!(breach, Breach::Lost { .. } | Breach::Line(_))
+fn is_lost(breach: &InvariantViolation) -> bool {
+    matches!(
+        breach,
+        InvariantViolation::Lost { .. } | InvariantViolation::Line(_)
+    )
 }
 
 #[test]
 fn a_writer_that_acknowledges_at_three_copies_is_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         acknowledges_at_three: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
     caught(rules, 1..500, is_lost);
 }
 
 #[test]
 fn answers_that_do_not_wait_for_the_disk_are_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         answers_before_sync: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
     caught(rules, 1..500, |breach| {
-        is_lost(breach) || matches!(breach, Breach::Copy(_))
+        is_lost(breach) || matches!(breach, InvariantViolation::Copy(_))
     });
 }
 
 #[test]
 fn a_writer_that_does_not_wait_for_its_history_is_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         writes_before_adoption: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
     caught(rules, 1..500, is_lost);
 }
 
 #[test]
 fn void_records_that_stay_are_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         keeps_void_records: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
-    caught(rules, 1..500, |breach| matches!(breach, Breach::Copy(_)));
+    caught(rules, 1..500, |breach| {
+        matches!(breach, InvariantViolation::Copy(_))
+    });
 }
 
 #[test]
 fn promises_that_are_not_written_down_are_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         forgets_state: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
-    caught(rules, 1..500, |breach| matches!(breach, Breach::Copy(_)));
+    caught(rules, 1..500, |breach| {
+        matches!(breach, InvariantViolation::Copy(_))
+    });
 }
 
 #[test]
 fn pages_without_what_was_complete_are_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         pages_without_state: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
-    caught(rules, 1..500, |breach| matches!(breach, Breach::Copy(_)));
+    caught(rules, 1..500, |breach| {
+        matches!(breach, InvariantViolation::Copy(_))
+    });
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_page_read_above_its_group_s_tail_is_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         reads_above_tail: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
     caught(rules, 800..1400, |breach| {
-        matches!(breach, Breach::WrongPage(_))
+        matches!(breach, InvariantViolation::WrongPage(_))
     });
 }
 
 #[test]
 fn a_copy_that_goes_before_its_successor_is_filled_is_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         settles_unfilled: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
     caught(rules, 1..500, |breach| {
-        is_lost(breach) || matches!(breach, Breach::Stuck(_))
+        is_lost(breach) || matches!(breach, InvariantViolation::Stuck(_))
     });
 }
 
@@ -184,9 +195,9 @@ fn a_copy_that_goes_before_its_successor_is_filled_is_caught() {
 #[test]
 #[ignore = "slow"]
 fn two_copies_that_lost_what_they_had_synced_are_too_many() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         damages_two: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
     caught(rules, 1..500, is_lost);
 }
@@ -195,16 +206,16 @@ fn two_copies_that_lost_what_they_had_synced_are_too_many() {
 /// reports as durable. A recovery is safe from this, because it fences older writers first.
 #[test]
 fn a_view_of_answers_of_different_points_in_time_is_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         polls_once: true,
         without_page_holders: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
     for seed in [70_989, 92_072] {
         caught(rules, seed..seed + 1, |breach| {
-            matches!(breach, Breach::WrongPage(_))
+            matches!(breach, InvariantViolation::WrongPage(_))
         });
-        let fixed = Rules {
+        let fixed = InjectedBugs {
             polls_once: false,
             ..rules
         };
@@ -214,10 +225,10 @@ fn a_view_of_answers_of_different_points_in_time_is_caught() {
 
 /// Runs a regression seed with the settings that it was found with: a reader queries the segments only once to open a snapshot.
 fn run_as_found(seed: u64) -> RunResult {
-    let rules = Rules {
+    let rules = InjectedBugs {
         polls_once: true,
         without_page_holders: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
     run_seed(seed, rules, false)
 }
@@ -242,9 +253,9 @@ fn a_copy_does_not_look_for_what_became_void() {
 #[test]
 #[ignore = "slow"]
 fn a_writer_that_was_replaced_and_uses_later_groups_is_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         uses_groups_of_others: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
     caught(rules, 1..500, is_lost);
 }
@@ -252,31 +263,36 @@ fn a_writer_that_was_replaced_and_uses_later_groups_is_caught() {
 #[test]
 #[ignore = "slow"]
 fn a_view_of_what_was_cut_off_is_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         shows_overruled: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
     caught(rules, 1..500, |breach| {
-        matches!(breach, Breach::WrongPage(_))
+        matches!(breach, InvariantViolation::WrongPage(_))
     });
 }
 
 #[test]
 fn a_base_without_its_history_is_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         relies_without_history: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
     caught(rules, 1..2_000, |breach| {
-        matches!(breach, Breach::Panicked(_) | Breach::WrongPage(_))
+        matches!(
+            breach,
+            InvariantViolation::Panicked(_) | InvariantViolation::WrongPage(_)
+        )
     });
 }
 
 #[test]
 fn a_node_that_stays_without_pages_is_caught() {
-    let rules = Rules {
+    let rules = InjectedBugs {
         stays_without_pages: true,
-        ..Rules::default()
+        ..InjectedBugs::default()
     };
-    caught(rules, 1..500, |breach| matches!(breach, Breach::Stuck(_)));
+    caught(rules, 1..500, |breach| {
+        matches!(breach, InvariantViolation::Stuck(_))
+    });
 }

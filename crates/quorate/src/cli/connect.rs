@@ -6,7 +6,7 @@ use clap::Args;
 
 use quorate_base::RegionName;
 
-use super::DataOption;
+use super::DataFolderOption;
 
 /// Options of `connect`.
 #[derive(Debug, Args)]
@@ -20,7 +20,7 @@ pub(crate) struct ConnectArgs {
     #[arg(long, value_name = "NAME")]
     pub(crate) region: Option<RegionName>,
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Further arguments of the client
     #[arg(last = true)]
     pub(crate) arguments: Vec<OsString>,

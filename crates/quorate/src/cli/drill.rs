@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use crate::cli::DataOption;
+use crate::cli::DataFolderOption;
 
 /// Options of `drill`.
 #[derive(Debug, Args)]
@@ -28,7 +28,7 @@ pub(crate) enum DrillCommand {
     /// Kill a whole region while clients write to an instance, and promote its read replica in another region
     Region(RegionDrillArgs),
     /// Keep the machine busy, and check that a lightly loaded region stays stable and still replaces a paused zone
-    Calm(CalmArgs),
+    Calm(CalmDrillArgs),
     /// Raise and lower the load of a table with auto scaling in a temporary region, and plot capacity beside use
     Scaling {
         /// Print JSON
@@ -39,9 +39,9 @@ pub(crate) enum DrillCommand {
 
 /// Options of `drill calm`.
 #[derive(Debug, Args)]
-pub(crate) struct CalmArgs {
+pub(crate) struct CalmDrillArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Configuration file of the region (TOML)
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
@@ -63,7 +63,7 @@ pub(crate) struct CalmArgs {
 #[derive(Debug, Args)]
 pub(crate) struct DynamoDbDrillArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Run the drill in a temporary region, which is removed afterwards
     #[arg(long)]
     pub(crate) own: bool,
@@ -111,7 +111,7 @@ impl std::str::FromStr for FaultOrNone {
 #[derive(Debug, Args)]
 pub(crate) struct MultiAzArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Run the drill in a temporary region, which is removed afterwards
     #[arg(long)]
     pub(crate) own: bool,
@@ -139,7 +139,7 @@ pub(crate) struct MultiAzArgs {
 #[derive(Debug, Args)]
 pub(crate) struct RegionDrillArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Run the drill in two temporary regions, which are removed afterwards
     #[arg(long)]
     pub(crate) own: bool,
@@ -164,7 +164,7 @@ pub(crate) struct RegionDrillArgs {
 #[derive(Debug, Args)]
 pub(crate) struct GlobalDrillArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Run the drill in two temporary regions, which are removed afterwards
     #[arg(long)]
     pub(crate) own: bool,

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use crate::cli::DataOption;
+use crate::cli::DataFolderOption;
 
 /// Options of `engine`.
 #[derive(Debug, Args)]
@@ -17,7 +17,7 @@ pub(crate) struct EngineArgs {
 #[derive(Debug, Args)]
 pub(crate) struct EngineOptions {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Configuration file (TOML)
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
@@ -35,12 +35,12 @@ pub(crate) enum EngineCommand {
         json: bool,
     },
     /// Add engines from a container image, or from a folder that holds a small Linux system
-    Add(AddArgs),
+    Add(EngineAddArgs),
     /// Remove an engine that was added
     Remove {
         /// The engine, as `quorate engine list` shows it: postgres:17.4
         #[arg(value_name = "ENGINE:VERSION")]
-        engine: AddedName,
+        engine: EngineNameAndVersion,
         /// Do not check whether a database or a cache needs it
         #[arg(long)]
         force: bool,
@@ -52,7 +52,7 @@ pub(crate) enum EngineCommand {
 /// Options of `engine add`.
 #[derive(Debug, Args)]
 #[command(group = clap::ArgGroup::new("source").required(true))]
-pub(crate) struct AddArgs {
+pub(crate) struct EngineAddArgs {
     /// The image, as in postgres:17.4 or registry.example/postgres:17.4
     #[arg(value_name = "IMAGE", group = "source")]
     pub(crate) image: Option<String>,
@@ -77,19 +77,19 @@ pub(crate) struct AddArgs {
 
 /// An engine and its version.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct AddedName {
+pub(crate) struct EngineNameAndVersion {
     pub(crate) engine: String,
     pub(crate) version: String,
 }
 
-impl std::str::FromStr for AddedName {
+impl std::str::FromStr for EngineNameAndVersion {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<AddedName, String> {
+    fn from_str(text: &str) -> Result<EngineNameAndVersion, String> {
         let parts = text.split_once(':');
         let (engine, version) =
             parts.ok_or("name an engine and its version, as in postgres:17.4")?;
-        Ok(AddedName {
+        Ok(EngineNameAndVersion {
             engine: engine.to_owned(),
             version: version.to_owned(),
         })

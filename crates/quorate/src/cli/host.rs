@@ -5,13 +5,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::cli::DataOption;
+use crate::cli::DataFolderOption;
 
 /// Options of `console`.
 #[derive(Debug, Args)]
 pub(crate) struct ConsoleArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Only print the link
     #[arg(long)]
     pub(crate) no_open: bool,
@@ -27,7 +27,7 @@ pub(crate) struct ConsoleArgs {
 #[derive(Debug, Args)]
 pub(crate) struct DoctorArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Configuration file (TOML)
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
@@ -43,7 +43,7 @@ pub(crate) struct DoctorArgs {
 #[derive(Debug, Args)]
 pub(crate) struct GreetArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Configuration file (TOML)
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
@@ -56,7 +56,7 @@ pub(crate) struct GreetArgs {
 #[derive(Debug, Args)]
 pub(crate) struct WaitArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Wait only for the nodes of this data folder, and their copies
     #[arg(long)]
     pub(crate) own: bool,

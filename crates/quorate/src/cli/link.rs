@@ -4,9 +4,9 @@ use clap::{Args, Subcommand};
 use jiff::SignedDuration;
 
 use quorate_base::RegionName;
-use quorate_installation::links::DELAY_MS_MAX;
+use quorate_installation::region_links::DELAY_MS_MAX;
 
-use crate::cli::{DataOption, ShowArgs};
+use crate::cli::{DataFolderOption, ShowArgs};
 
 /// Commands for the links between regions.
 #[derive(Debug, Subcommand)]
@@ -14,22 +14,22 @@ pub(crate) enum LinkCommand {
     /// Show each direction: open, cut or slow
     List(ShowArgs),
     /// Block all writes between two regions
-    Cut(LinkEnds),
+    Cut(RegionPairArgs),
     /// Delay each message between two regions
     Delay {
         /// The delay in each direction, as in 200ms or 2s
         #[arg(value_name = "TIME", value_parser = delay_ms)]
         delay_ms: u64,
         #[command(flatten)]
-        ends: LinkEnds,
+        ends: RegionPairArgs,
     },
     /// Remove any cut and delay between two regions
-    Restore(LinkEnds),
+    Restore(RegionPairArgs),
 }
 
 /// Two regions.
 #[derive(Debug, Args)]
-pub(crate) struct LinkEnds {
+pub(crate) struct RegionPairArgs {
     /// A region, as in us-east-1
     pub(crate) from: RegionName,
     /// The other region
@@ -38,7 +38,7 @@ pub(crate) struct LinkEnds {
     #[arg(long)]
     pub(crate) one_way: bool,
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,

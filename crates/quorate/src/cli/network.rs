@@ -5,18 +5,18 @@ use clap::{Args, Subcommand};
 use quorate_base::RegionName;
 use quorate_network::AddressRange;
 
-use crate::cli::{DataOption, ShowArgs};
+use crate::cli::{DataFolderOption, ShowArgs};
 
 /// The subcommands of `quorate endpoints`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum EndpointsCommand {
     /// Give existing endpoints the addresses that new ones would get. This cuts their connections
-    Move(MoveArgs),
+    Move(EndpointsMoveArgs),
 }
 
 /// Options of `endpoints move`.
 #[derive(Debug, Args)]
-pub(crate) struct MoveArgs {
+pub(crate) struct EndpointsMoveArgs {
     /// Resources, as in shop or instance/shop; `api` stands for the API's address
     #[arg(value_name = "RESOURCE", required_unless_present = "all")]
     pub(crate) resources: Vec<String>,
@@ -27,7 +27,7 @@ pub(crate) struct MoveArgs {
     #[arg(long)]
     pub(crate) dry_run: bool,
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// The region [default: the first]
     #[arg(long, value_name = "NAME")]
     pub(crate) region: Option<RegionName>,
@@ -39,7 +39,7 @@ pub(crate) enum SecurityGroupCommand {
     /// Define a group and add sources to it. Resources that name the group then admit no others
     Allow {
         #[command(flatten)]
-        group: GroupOption,
+        group: SecurityGroupOption,
         /// Addresses or networks, as in 10.0.1.0/24
         #[arg(value_name = "SOURCE")]
         sources: Vec<AddressRange>,
@@ -47,25 +47,25 @@ pub(crate) enum SecurityGroupCommand {
     /// Remove sources from a group, and cut their connections
     Revoke {
         #[command(flatten)]
-        group: GroupOption,
+        group: SecurityGroupOption,
         /// Addresses or networks, as they were allowed
         #[arg(value_name = "SOURCE", required = true)]
         sources: Vec<AddressRange>,
     },
     /// Make a group undefined again, so that it has no effect
-    Delete(GroupOption),
+    Delete(SecurityGroupOption),
     /// List the groups with their sources and resources
     List(ShowArgs),
 }
 
 /// One security group of a region.
 #[derive(Debug, Args)]
-pub(crate) struct GroupOption {
+pub(crate) struct SecurityGroupOption {
     /// The group's id, as resources name it: sg-app
     #[arg(value_name = "GROUP")]
     pub(crate) id: String,
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// The region [default: the first]
     #[arg(long, value_name = "NAME")]
     pub(crate) region: Option<RegionName>,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::cli::{DataOption, ShowArgs};
+use crate::cli::{DataFolderOption, ShowArgs};
 
 /// Options of `backups`.
 #[derive(Debug, Args)]
@@ -39,7 +39,7 @@ pub(crate) struct BackupsArgs {
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Your copy of archive.key from the lost data folder
     #[arg(long, value_name = "FILE")]
     pub(crate) key: PathBuf,

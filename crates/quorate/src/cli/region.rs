@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 
 use quorate_base::{NodeId, RegionName, ZoneName};
 
-use crate::cli::DataOption;
+use crate::cli::DataFolderOption;
 
 /// Options of `region`.
 #[derive(Debug, Args)]
@@ -18,9 +18,9 @@ pub(crate) struct RegionArgs {
 
 /// Options that select a region, and the data folder that has its certificate authority.
 #[derive(Debug, Args)]
-pub(crate) struct AdminOptions {
+pub(crate) struct RegionAdminOptions {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// The region [default: the first]
     #[arg(long, value_name = "NAME")]
     pub(crate) region: Option<RegionName>,
@@ -28,7 +28,7 @@ pub(crate) struct AdminOptions {
 
 /// Selects the node, gateway or region that a token is for.
 #[derive(Debug, Args)]
-pub(crate) struct ProcessOption {
+pub(crate) struct TokenHolderOption {
     /// The node that the token is for
     #[arg(
         long,
@@ -51,7 +51,7 @@ pub(crate) enum RegionCommand {
     /// Create a region's certificate authority and layout in the data folder
     Create {
         #[command(flatten)]
-        data: DataOption,
+        data: DataFolderOption,
         /// The region's name
         #[arg(long, value_name = "NAME", default_value = "us-east-1")]
         region: RegionName,
@@ -62,9 +62,9 @@ pub(crate) enum RegionCommand {
     /// Write a secret join token for a node, a gateway or another region
     Token {
         #[command(flatten)]
-        admin: AdminOptions,
+        admin: RegionAdminOptions,
         #[command(flatten)]
-        process: ProcessOption,
+        process: TokenHolderOption,
         /// File to write, readable only by its owner
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
@@ -72,7 +72,7 @@ pub(crate) enum RegionCommand {
     /// Let this region call another one; global tables need it in both directions
     Link {
         #[command(flatten)]
-        admin: AdminOptions,
+        admin: RegionAdminOptions,
         /// File that the other region wrote with `region token --neighbour`
         #[arg(long, value_name = "FILE")]
         token: PathBuf,
@@ -80,7 +80,7 @@ pub(crate) enum RegionCommand {
     /// Unlink a permanently lost region: global tables continue without it, and lose the writes that only it had
     Unlink {
         #[command(flatten)]
-        admin: AdminOptions,
+        admin: RegionAdminOptions,
         /// The region that is lost
         #[arg(long, value_name = "REGION")]
         neighbour: RegionName,
@@ -88,7 +88,7 @@ pub(crate) enum RegionCommand {
     /// Add a node to a zone of the running region, and write its token
     Add {
         #[command(flatten)]
-        admin: AdminOptions,
+        admin: RegionAdminOptions,
         /// The node and its address, as in us-east-1a-2=10.0.1.2:7401
         #[arg(long, value_name = "NODE=IP:PORT")]
         node: String,
@@ -99,7 +99,7 @@ pub(crate) enum RegionCommand {
     /// Move a node from a permanently lost host to a new host, and write its token
     Replace {
         #[command(flatten)]
-        admin: AdminOptions,
+        admin: RegionAdminOptions,
         /// The node that is lost
         #[arg(long, value_name = "NODE")]
         node: NodeId,
@@ -113,7 +113,7 @@ pub(crate) enum RegionCommand {
     /// Go on from one zone after the two others are lost for good; its nodes must be stopped
     Survive {
         #[command(flatten)]
-        data: DataOption,
+        data: DataFolderOption,
         /// Configuration file (TOML), if it names a root key
         #[arg(long, value_name = "FILE")]
         config: Option<PathBuf>,
@@ -127,19 +127,19 @@ pub(crate) enum RegionCommand {
     /// Encrypt the catalog's backups with archive.key of the data folder, which is created if it is missing
     ArchiveKey {
         #[command(flatten)]
-        admin: AdminOptions,
+        admin: RegionAdminOptions,
     },
     /// Let a restored region remove its original's backups as they expire; the original must be gone for good
     ///
     /// Without --region, this holds for all regions of the data folder.
     AdoptArchive {
         #[command(flatten)]
-        admin: AdminOptions,
+        admin: RegionAdminOptions,
     },
     /// Move everything on a node to other nodes, and wait until that is done
     Drain {
         #[command(flatten)]
-        admin: AdminOptions,
+        admin: RegionAdminOptions,
         /// The node
         #[arg(long, value_name = "NODE")]
         node: NodeId,
@@ -150,7 +150,7 @@ pub(crate) enum RegionCommand {
     /// Drain a node, remove it from the region, and refuse all its tokens
     Remove {
         #[command(flatten)]
-        admin: AdminOptions,
+        admin: RegionAdminOptions,
         /// The node; a voter of the catalog can be replaced, but not removed
         #[arg(long, value_name = "NODE")]
         node: NodeId,
@@ -158,9 +158,9 @@ pub(crate) enum RegionCommand {
     /// Write a new token for an existing process; older tokens stay valid until they are revoked
     Renew {
         #[command(flatten)]
-        admin: AdminOptions,
+        admin: RegionAdminOptions,
         #[command(flatten)]
-        process: ProcessOption,
+        process: TokenHolderOption,
         /// File to write the token to, readable only by its owner
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
@@ -168,8 +168,8 @@ pub(crate) enum RegionCommand {
     /// Revoke all tokens of a process except the newest
     Revoke {
         #[command(flatten)]
-        admin: AdminOptions,
+        admin: RegionAdminOptions,
         #[command(flatten)]
-        process: ProcessOption,
+        process: TokenHolderOption,
     },
 }

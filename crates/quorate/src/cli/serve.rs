@@ -8,7 +8,7 @@ use clap::{Args, ValueEnum};
 use quorate_base::RegionName;
 use quorate_installation::config::Config;
 
-use crate::cli::DataOption;
+use crate::cli::DataFolderOption;
 
 /// Options of the commands that run a gateway.
 #[derive(Debug, Args)]
@@ -20,7 +20,7 @@ pub(crate) struct GatewayOptions {
     #[arg(long, value_name = "IP:PORT")]
     pub(crate) api: Option<std::net::SocketAddr>,
     #[command(flatten)]
-    pub(crate) shared: SharedOptions,
+    pub(crate) shared: NodeAndGatewayOptions,
     /// File in the form of ~/.aws/credentials with a key to accept; or set QUORATE_ACCESS_KEY_ID and QUORATE_SECRET_ACCESS_KEY
     #[arg(long, env = "QUORATE_KEY_FILE", value_name = "FILE")]
     pub(crate) key_file: Option<PathBuf>,
@@ -28,7 +28,7 @@ pub(crate) struct GatewayOptions {
 
 /// Settings that gateways and nodes both need. Containers in CI can be given only variables.
 #[derive(Debug, Clone, Args)]
-pub(crate) struct SharedOptions {
+pub(crate) struct NodeAndGatewayOptions {
     /// Endpoint for all services that Quorate lacks, or for one of them; may be given several times
     #[arg(
         long,
@@ -42,7 +42,7 @@ pub(crate) struct SharedOptions {
     pub(crate) endpoint_host: Option<String>,
 }
 
-impl SharedOptions {
+impl NodeAndGatewayOptions {
     pub(crate) fn apply(&self, mut config: Config) -> anyhow::Result<Config> {
         self.forward
             .iter()
@@ -68,14 +68,14 @@ impl SharedOptions {
 
 /// An emulator that runs beside Quorate, and serves the AWS services that Quorate lacks.
 #[derive(Debug, Clone, Copy, ValueEnum)]
-pub(crate) enum Companion {
+pub(crate) enum CompanionEmulator {
     /// moto's server, from the Python package `moto[server]`
     Moto,
 }
 
 /// Whether clients come through a container's published ports.
 #[derive(Debug, Clone, Copy, ValueEnum)]
-pub(crate) enum Publish {
+pub(crate) enum PublishPorts {
     /// Listen on all addresses
     Yes,
     /// Listen where the configuration says
@@ -105,7 +105,7 @@ pub(crate) struct UpArgs {
     )]
     pub(crate) regions: Vec<RegionName>,
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Nodes in each zone of a new region
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=16))]
     pub(crate) nodes_per_zone: u32,
@@ -113,7 +113,7 @@ pub(crate) struct UpArgs {
     pub(crate) gateway: GatewayOptions,
     /// Start this program beside the region, and forward all other services to it
     #[arg(long, value_name = "PROGRAM")]
-    pub(crate) with: Option<Companion>,
+    pub(crate) with: Option<CompanionEmulator>,
     /// Have stacks skip the resources of other services that cannot be created
     #[arg(long)]
     pub(crate) skip_other_types: bool,
@@ -130,7 +130,7 @@ pub(crate) struct UpArgs {
         value_name = "WHEN",
         default_value = "no"
     )]
-    pub(crate) publish: Publish,
+    pub(crate) publish: PublishPorts,
     /// Range of ports for endpoints [default when published: 15432-15463]
     #[arg(long, env = "QUORATE_ENDPOINT_PORTS", value_name = "FIRST-LAST", value_parser = port_range)]
     pub(crate) endpoint_ports: Option<(u16, u16)>,
@@ -146,7 +146,7 @@ pub(crate) struct UpArgs {
 #[derive(Debug, Args)]
 pub(crate) struct NodeArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// File with the join token; only the first start needs it
     #[arg(long, value_name = "FILE")]
     pub(crate) join: Option<PathBuf>,
@@ -157,7 +157,7 @@ pub(crate) struct NodeArgs {
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
     #[command(flatten)]
-    pub(crate) shared: SharedOptions,
+    pub(crate) shared: NodeAndGatewayOptions,
     /// The node's own folder, in place of a data folder
     #[arg(long, hide = true)]
     pub(crate) folder: Option<PathBuf>,
@@ -176,7 +176,7 @@ pub(crate) struct NodeArgs {
 #[derive(Debug, Args)]
 pub(crate) struct GatewayArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// File with a join token; only the first start needs it; one for each region
     #[arg(long, value_name = "FILE")]
     pub(crate) join: Vec<PathBuf>,
@@ -188,7 +188,7 @@ pub(crate) struct GatewayArgs {
 #[derive(Debug, Args)]
 pub(crate) struct HostArgs {
     #[command(flatten)]
-    pub(crate) data: DataOption,
+    pub(crate) data: DataFolderOption,
     /// Create a region over these hosts, this one first, and print a line to paste on each other one
     #[arg(long, value_name = "IP", num_args = 3..)]
     pub(crate) new: Vec<IpAddr>,

@@ -10,17 +10,17 @@ use quorate_base::{RegionName, UnixMillis};
 use quorate_cipher::Key;
 use quorate_installation::config::Config;
 use quorate_installation::host::load_config;
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_rds::model::reported_name;
 use quorate_recovery::{
-    CatalogCopy, Listed, fetch_backup, flush, keys_of_copies, read_key, verify_backup,
+    CatalogBackup, ListedBackup, fetch_backup, flush, keys_of_copies, read_key, verify_backup,
 };
 
 use crate::cli::BackupsArgs;
-use crate::table::{print_json, print_table, say};
+use crate::output::{print_json, print_table, say};
 
 #[derive(Serialize)]
-struct HistoryView {
+struct CatalogTimelineView {
     region: RegionName,
     history: String,
     since: UnixMillis,
@@ -31,14 +31,14 @@ struct HistoryView {
 #[derive(Serialize)]
 struct BackupView {
     #[serde(flatten)]
-    listed: Listed,
+    listed: ListedBackup,
     /// The first fault that `--verify` found.
     damage: Option<String>,
 }
 
 pub(super) async fn read_archive(place: &Path, args: &BackupsArgs) -> anyhow::Result<()> {
     let archive = Archive::open_to_read(&config_of(place)?)?;
-    let mut copies = CatalogCopy::newest(&archive).await?;
+    let mut copies = CatalogBackup::newest(&archive).await?;
     if let Some(target) = &args.copy_to {
         let target = Archive::open(&config_of(target)?)?;
         target.check().await?;
@@ -84,14 +84,14 @@ pub(super) async fn read_archive(place: &Path, args: &BackupsArgs) -> anyhow::Re
                 damage: verified.err().map(|why| why.to_string()),
             });
         }
-        let CatalogCopy {
+        let CatalogBackup {
             region,
             history,
             since,
             written_at,
             ..
         } = copy;
-        views.push(HistoryView {
+        views.push(CatalogTimelineView {
             region,
             history,
             since,
@@ -119,7 +119,7 @@ pub(super) async fn read_archive(place: &Path, args: &BackupsArgs) -> anyhow::Re
 /// Unlocks the archive's encryption keys with the operator's key.
 fn unlock(
     archive: Archive,
-    copies: &[CatalogCopy],
+    copies: &[CatalogBackup],
     args: &BackupsArgs,
 ) -> anyhow::Result<(Archive, Option<Key>)> {
     let own = args.show.data.layout()?.archive_key();
@@ -166,8 +166,8 @@ fn config_of(place: &Path) -> anyhow::Result<ArchiveConfig> {
     }))
 }
 
-fn print_history(view: &HistoryView, is_verified: bool) {
-    let HistoryView {
+fn print_history(view: &CatalogTimelineView, is_verified: bool) {
+    let CatalogTimelineView {
         region,
         history,
         since,
@@ -209,12 +209,12 @@ fn print_history(view: &HistoryView, is_verified: bool) {
 
 async fn fetch(
     archive: &Archive,
-    copies: &[CatalogCopy],
+    copies: &[CatalogBackup],
     key: Option<&Key>,
     wanted: &str,
     args: &BackupsArgs,
 ) -> anyhow::Result<()> {
-    let is_wanted = |Listed { kind, backup, .. }: &Listed| {
+    let is_wanted = |ListedBackup { kind, backup, .. }: &ListedBackup| {
         let name = backup.name.as_deref().map(reported_name);
         name.is_some_and(|name| {
             backup.id == wanted

@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use quorate_cloudtrail::{Lookup, user_name};
+use quorate_cloudtrail::{EventFilter, user_name};
 use quorate_wire::client::text;
 
 use crate::cli::AuditArgs;
-use crate::table::{print_json, print_table};
+use crate::output::{print_json, print_table};
 
 /// Prints the audit trail's records, oldest first.
 pub(crate) async fn audit(args: AuditArgs) -> anyhow::Result<()> {
@@ -16,14 +16,14 @@ pub(crate) async fn audit(args: AuditArgs) -> anyhow::Result<()> {
         ("EventName", args.event),
         ("ResourceName", args.resource),
     ];
-    let lookup = Lookup {
+    let lookup = EventFilter {
         attributes: filters
             .into_iter()
             .filter_map(|(name, value)| Some((name.to_owned(), value?)))
             .collect(),
         only_refused: args.refused,
         limit: args.limit,
-        ..Lookup::default()
+        ..EventFilter::default()
     };
     let mut found = Vec::new();
     for region in args.show.follow_regions()? {

@@ -4,7 +4,7 @@ use quorate_base::UnixMillis;
 
 use crate::backups::{self, BackupRow};
 use crate::cli::BackupsArgs;
-use crate::table::{print_json, print_table};
+use crate::output::{print_json, print_table};
 
 /// Shows the automated backups of instances, clusters and tables.
 pub(crate) async fn show_backups(args: BackupsArgs) -> anyhow::Result<()> {

@@ -4,14 +4,14 @@ use std::process::{Command, Stdio};
 
 use anyhow::Context;
 
-use quorate_console::Ticket;
-use quorate_installation::client::Call;
-use quorate_installation::layout::Layout;
+use quorate_console::LoginTicket;
+use quorate_installation::client::ApiCall;
+use quorate_installation::layout::DataFolder;
 use quorate_region::write_secret;
 
 use super::env::gateway_of;
 use crate::cli::ConsoleArgs;
-use crate::table::say;
+use crate::output::say;
 
 /// Prints a sign-in link to the web console, and opens it if there is a browser.
 pub(crate) async fn console(args: ConsoleArgs) -> anyhow::Result<()> {
@@ -25,10 +25,13 @@ pub(crate) async fn console(args: ConsoleArgs) -> anyhow::Result<()> {
         (client.api, tls) = (running.api, running.tls);
     }
     let api = client.api;
-    let answer = client.call(Call::console_ticket()).await.with_context(|| {
-        format!("the gateway at {api} gave no link (`quorate doctor` shows whether it runs)")
-    })?;
-    let Ticket { ticket, valid_s } = serde_json::from_slice(&answer)?;
+    let answer = client
+        .call(ApiCall::console_ticket())
+        .await
+        .with_context(|| {
+            format!("the gateway at {api} gave no link (`quorate doctor` shows whether it runs)")
+        })?;
+    let LoginTicket { ticket, valid_s } = serde_json::from_slice(&answer)?;
     // Put the sign-in ticket in the URL's fragment: browsers do not send that, so it reaches no log.
     let link = format!("{}/#ticket={ticket}", tls.url(api, args.tls));
     say(&link);
@@ -41,7 +44,7 @@ pub(crate) async fn console(args: ConsoleArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn open(layout: &Layout, link: &str) -> anyhow::Result<()> {
+fn open(layout: &DataFolder, link: &str) -> anyhow::Result<()> {
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
     let browser = match variable("BROWSER") {
         Some(browser) => browser,

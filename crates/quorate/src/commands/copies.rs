@@ -6,16 +6,16 @@ use quorate_installation::host::load_config;
 
 use super::env::gateway_of;
 use crate::cli::{CopiesArgs, ScrubArgs, ShowArgs};
-use crate::copies::{CopyRow, RegionNodes, Resource, ScrubRow};
-use crate::table::{print_json, print_table, say};
+use crate::copies::{CopyRow, RegionNodes, ReplicatedResource, ScrubRow};
+use crate::output::{print_json, print_table, say};
 
-async fn find(show: &ShowArgs, name: &str) -> anyhow::Result<Resource> {
+async fn find(show: &ShowArgs, name: &str) -> anyhow::Result<ReplicatedResource> {
     let account = load_config(&show.data.layout()?, None)?.account_id;
     let mut regions = Vec::new();
     for region in show.follow_regions()? {
         regions.push(RegionNodes::read(&region, &account).await?);
     }
-    Resource::find(&regions, name).await
+    ReplicatedResource::find(&regions, name).await
 }
 
 /// Shows the copies, or carries out the change that is asked for.
@@ -61,7 +61,12 @@ fn cells_of(row: CopyRow) -> [String; 5] {
     ]
 }
 
-async fn open(show: &ShowArgs, resource: &Resource, id: u64, name: &str) -> anyhow::Result<()> {
+async fn open(
+    show: &ShowArgs,
+    resource: &ReplicatedResource,
+    id: u64,
+    name: &str,
+) -> anyhow::Result<()> {
     let (api, _) = gateway_of(&show.data.layout()?, resource.region().clone()).await?;
     let call = resource.snapshot_retired(id, name).await?;
     let parameters = Vec::from_iter(

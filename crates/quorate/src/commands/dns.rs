@@ -10,12 +10,12 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 
 use quorate_control::{Endpoint, NAME_DOMAINS, configuration_alias, endpoint_name};
-use quorate_gateway::names::{Resolution, remove_hosts};
-use quorate_installation::layout::{Layout, Running};
-use quorate_installation::reach::GatewayRegion;
+use quorate_gateway::dns::{ResolverMechanism, remove_hosts};
+use quorate_installation::layout::{DataFolder, RunningProcess};
+use quorate_installation::region_clients::GatewayRegion;
 
-use crate::cli::{DnsArgs, DnsWay};
-use crate::table::{print_table, say};
+use crate::cli::{DnsArgs, DnsMechanism};
+use crate::output::{print_table, say};
 
 const HOSTS: &str = "/etc/hosts";
 /// The drop-in configuration of systemd-resolved.
@@ -41,7 +41,11 @@ pub(crate) async fn dns(args: &DnsArgs) -> anyhow::Result<()> {
     }
 }
 
-async fn show(layout: &Layout, running: &Running, server: SocketAddr) -> anyhow::Result<()> {
+async fn show(
+    layout: &DataFolder,
+    running: &RunningProcess,
+    server: SocketAddr,
+) -> anyhow::Result<()> {
     let shared = running.endpoint_address.context("restart the gateway")?;
     let mut rows = Vec::new();
     for region in &running.regions {
@@ -66,43 +70,47 @@ async fn show(layout: &Layout, running: &Running, server: SocketAddr) -> anyhow:
     Ok(())
 }
 
-fn install(layout: &Layout, way: Option<DnsWay>, server: SocketAddr) -> anyhow::Result<()> {
+fn install(
+    layout: &DataFolder,
+    way: Option<DnsMechanism>,
+    server: SocketAddr,
+) -> anyhow::Result<()> {
     let way = way.unwrap_or(if Path::new(RESOLVED_RUNS).exists() {
-        DnsWay::Resolved
+        DnsMechanism::Resolved
     } else {
-        DnsWay::Hosts
+        DnsMechanism::Hosts
     });
     let way = match way {
-        DnsWay::Resolved if resolved_has_servers() => {
+        DnsMechanism::Resolved if resolved_has_servers() => {
             say(
                 "systemd-resolved has global servers, and cannot choose among them by domain. It serves the names from /etc/hosts instead.",
             );
             if gone(Path::new(RESOLVED))? {
                 restart_resolved()?;
             }
-            DnsWay::Hosts
+            DnsMechanism::Hosts
         }
         way => way,
     };
     let (resolution, done) = match way {
-        DnsWay::Resolved => {
+        DnsMechanism::Resolved => {
             write(Path::new(RESOLVED), &resolved_settings(server))?;
             // systemd-resolved does not run as root.
             for (path, mode) in Path::new(RESOLVED).ancestors().zip([0o644, 0o755]) {
                 std::fs::set_permissions(path, Permissions::from_mode(mode))?;
             }
             restart_resolved()?;
-            (Resolution::Resolver, format!("Wrote {RESOLVED}."))
+            (ResolverMechanism::Resolver, format!("Wrote {RESOLVED}."))
         }
-        DnsWay::Hosts => {
+        DnsMechanism::Hosts => {
             let file = std::fs::OpenOptions::new().append(true).open(HOSTS);
             file.with_context(|| format!("cannot write {HOSTS}: run this command as root"))?;
             let done =
                 format!("The gateway keeps the names in {HOSTS}, if it has write permission.");
-            (Resolution::Hosts(PathBuf::from(HOSTS)), done)
+            (ResolverMechanism::Hosts(PathBuf::from(HOSTS)), done)
         }
-        DnsWay::Own => (
-            Resolution::Resolver,
+        DnsMechanism::Own => (
+            ResolverMechanism::Resolver,
             format!("Configure your resolver to ask {server}."),
         ),
     };
@@ -113,7 +121,7 @@ fn install(layout: &Layout, way: Option<DnsWay>, server: SocketAddr) -> anyhow::
     Ok(())
 }
 
-fn remove(layout: &Layout) -> anyhow::Result<()> {
+fn remove(layout: &DataFolder) -> anyhow::Result<()> {
     // Remove the record of the DNS setup first, so that the gateway stops rewriting the hosts file.
     let had = gone(&layout.resolution())?;
     remove_hosts(Path::new(HOSTS)).with_context(|| format!("cannot write {HOSTS}"))?;

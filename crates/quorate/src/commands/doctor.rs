@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use quorate_installation::config::Config;
 use quorate_installation::host::load_config;
-use quorate_views::doctor::{Finding, Level, examine};
+use quorate_views::doctor::{DoctorFinding, FindingSeverity, examine};
 
 use crate::cli::{DoctorArgs, GreetArgs};
-use crate::greeting;
-use crate::table::{print_json, say};
+use crate::output::{print_json, say};
+use crate::welcome_message;
 
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
@@ -19,12 +19,12 @@ pub(crate) async fn doctor(args: DoctorArgs) -> anyhow::Result<ExitCode> {
     config.api = args.api.unwrap_or(config.api);
     let findings = examine(&args.data.layout()?, &config).await;
     let count = |level| findings.iter().filter(|f| f.level == level).count();
-    let problems = count(Level::Problem);
+    let problems = count(FindingSeverity::Problem);
     if args.json {
         print_json(&findings)?;
     } else {
         findings.iter().for_each(show);
-        say(match (problems, count(Level::Warning)) {
+        say(match (problems, count(FindingSeverity::Warning)) {
             (0, 0) => "\nThis machine has everything that Quorate needs.",
             (0, _) => "\nQuorate can run here. The warnings say what is missing.",
             _ => "\nQuorate cannot work here until the problems are solved.",
@@ -33,11 +33,11 @@ pub(crate) async fn doctor(args: DoctorArgs) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::from(u8::from(problems > 0)))
 }
 
-fn show(finding: &Finding) {
+fn show(finding: &DoctorFinding) {
     let level = match finding.level {
-        Level::Ok => "ok",
-        Level::Warning => "warning",
-        Level::Problem => "PROBLEM",
+        FindingSeverity::Ok => "ok",
+        FindingSeverity::Warning => "warning",
+        FindingSeverity::Problem => "PROBLEM",
     };
     say(&format!(
         "{level:<8} {:<12} {}",
@@ -57,9 +57,11 @@ pub(crate) async fn greet(args: GreetArgs) -> anyhow::Result<()> {
     let greeting = loop {
         match layout.running() {
             Some(running) if running.is_alive() && !running.is_starting => {
-                break greeting::of_running(&layout, &config, &running.regions, running.api);
+                break welcome_message::of_running(&layout, &config, &running.regions, running.api);
             }
-            _ if began.elapsed() >= patience => break greeting::of_stopped(&layout, &config),
+            _ if began.elapsed() >= patience => {
+                break welcome_message::of_stopped(&layout, &config);
+            }
             _ => tokio::time::sleep(POLL_EVERY).await,
         }
     };

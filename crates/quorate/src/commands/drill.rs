@@ -9,22 +9,22 @@ use rand::RngExt;
 use serde::Serialize;
 
 use quorate_drills::{
-    CalmVerdict, DrillRegion, DrillVerdict, DynamoDbDrill, DynamoDbVerdict, EXIT_NOT_RUN,
-    GlobalDrill, GlobalVerdict, MultiAzDrill, RegionVerdict, ScalingVerdict, WorkloadConfig,
+    DrillRegion, DrillVerdict, DynamoDbDrill, DynamoDbVerdict, EXIT_NOT_RUN, FalseFailoverVerdict,
+    GlobalDrill, GlobalVerdict, MultiAzDrill, RegionLossVerdict, ScalingVerdict, WorkloadConfig,
     run_calm, run_dynamodb, run_global, run_lost_region, run_multi_az, run_scaling,
 };
 use quorate_installation::config::Config;
-use quorate_installation::layout::Layout;
+use quorate_installation::layout::DataFolder;
 use quorate_live::drill::{
-    LiveCluster, LiveGlobalTable, LiveRegion, LiveRegions, LiveResources, LiveTable, Noise,
-    OwnRegion, ZoneFaults,
+    BackgroundLoad, LiveCluster, LiveGlobalTable, LiveRegion, LiveRegionPair, LiveResources,
+    LiveTable, TemporaryRegion, ZoneFaults,
 };
 
 use crate::cli::{
-    CalmArgs, DataOption, DrillArgs, DrillCommand, DynamoDbDrillArgs, GlobalDrillArgs, MultiAzArgs,
-    RegionDrillArgs,
+    CalmDrillArgs, DataFolderOption, DrillArgs, DrillCommand, DynamoDbDrillArgs, GlobalDrillArgs,
+    MultiAzArgs, RegionDrillArgs,
 };
-use crate::table::{print_json, say};
+use crate::output::{print_json, say};
 
 const OWN_REGIONS: &[&str] = &["us-east-1", "eu-west-1"];
 
@@ -38,22 +38,22 @@ pub(crate) async fn drill(args: DrillArgs) -> anyhow::Result<ExitCode> {
             show(scaling(json).await, ScalingVerdict::exit_status, json)
         }
         DrillCommand::Global(args) => {
-            let run = async |layout: Layout| global(&layout, &args).await;
+            let run = async |layout: DataFolder| global(&layout, &args).await;
             let verdict = in_region(args.own.then_some(OWN_REGIONS), &args.data, run).await;
             show(verdict, GlobalVerdict::exit_status, args.json)
         }
         DrillCommand::Region(args) => {
-            let run = async |layout: Layout| lost_region(&layout, &args).await;
+            let run = async |layout: DataFolder| lost_region(&layout, &args).await;
             let verdict = in_region(args.own.then_some(OWN_REGIONS), &args.data, run).await;
-            show(verdict, RegionVerdict::exit_status, args.json)
+            show(verdict, RegionLossVerdict::exit_status, args.json)
         }
         DrillCommand::Calm(args) => {
-            let run = async |layout: Layout| calm(&layout, &args).await;
+            let run = async |layout: DataFolder| calm(&layout, &args).await;
             let verdict = in_region(args.own.then_some(&OWN_REGIONS[..1]), &args.data, run).await;
-            show(verdict, CalmVerdict::exit_status, args.json)
+            show(verdict, FalseFailoverVerdict::exit_status, args.json)
         }
         DrillCommand::DynamoDb(args) => {
-            let run = async |layout: Layout| dynamodb(&layout, &args).await;
+            let run = async |layout: DataFolder| dynamodb(&layout, &args).await;
             let verdict = in_region(args.own.then_some(&OWN_REGIONS[..1]), &args.data, run).await;
             show(verdict, DynamoDbVerdict::exit_status, args.json)
         }
@@ -63,13 +63,13 @@ pub(crate) async fn drill(args: DrillArgs) -> anyhow::Result<ExitCode> {
 /// Runs a drill in temporary regions with the names in `own`. If `own` is none, runs it in the existing regions of the data folder.
 async fn in_region<V>(
     own: Option<&[&str]>,
-    data: &DataOption,
-    run: impl AsyncFnOnce(Layout) -> anyhow::Result<V>,
+    data: &DataFolderOption,
+    run: impl AsyncFnOnce(DataFolder) -> anyhow::Result<V>,
 ) -> anyhow::Result<V> {
     let Some(regions) = own else {
         return run(data.layout()?).await;
     };
-    let region = OwnRegion::start(regions).await?;
+    let region = TemporaryRegion::start(regions).await?;
     let verdict = run(region.layout()?).await;
     region.remove().await?;
     verdict
@@ -121,7 +121,7 @@ async fn failover<R: DrillRegion>(
         away: Duration::from_secs(args.seconds),
         ..MultiAzDrill::default()
     };
-    let run = async |layout: Layout| {
+    let run = async |layout: DataFolder| {
         let region =
             LiveRegion::open(&layout, &Config::load(args.config.as_deref())?, args.engine)?;
         run_multi_az(
@@ -136,7 +136,7 @@ async fn failover<R: DrillRegion>(
     show(verdict, DrillVerdict::exit_status, args.json)
 }
 
-async fn calm(layout: &Layout, args: &CalmArgs) -> anyhow::Result<CalmVerdict> {
+async fn calm(layout: &DataFolder, args: &CalmDrillArgs) -> anyhow::Result<FalseFailoverVerdict> {
     let config = Config::load(args.config.as_deref())?;
     let region = LiveResources::begin(layout, &config).await?;
     let faults = ZoneFaults {
@@ -144,7 +144,7 @@ async fn calm(layout: &Layout, args: &CalmArgs) -> anyhow::Result<CalmVerdict> {
     };
     let verdict = async {
         let resources = region.make().await?;
-        let _noise = Noise::start(args.beside)?;
+        let _noise = BackgroundLoad::start(args.beside)?;
         let lasts = Duration::from_secs(args.seconds);
         run_calm(
             &region,
@@ -160,7 +160,10 @@ async fn calm(layout: &Layout, args: &CalmArgs) -> anyhow::Result<CalmVerdict> {
     verdict
 }
 
-async fn dynamodb(layout: &Layout, args: &DynamoDbDrillArgs) -> anyhow::Result<DynamoDbVerdict> {
+async fn dynamodb(
+    layout: &DataFolder,
+    args: &DynamoDbDrillArgs,
+) -> anyhow::Result<DynamoDbVerdict> {
     let table = Arc::new(LiveTable::open(layout)?);
     let faults = ZoneFaults {
         layout: layout.clone(),
@@ -178,7 +181,7 @@ async fn dynamodb(layout: &Layout, args: &DynamoDbDrillArgs) -> anyhow::Result<D
 }
 
 async fn scaling(json: bool) -> anyhow::Result<ScalingVerdict> {
-    let region = OwnRegion::start_hurried(&OWN_REGIONS[..1]).await?;
+    let region = TemporaryRegion::start_accelerated(&OWN_REGIONS[..1]).await?;
     let layout = region.layout()?;
     let table = Arc::new(LiveTable::open(&layout)?);
     table.make_scaling().await?;
@@ -193,7 +196,7 @@ async fn scaling(json: bool) -> anyhow::Result<ScalingVerdict> {
     verdict
 }
 
-async fn global(layout: &Layout, args: &GlobalDrillArgs) -> anyhow::Result<GlobalVerdict> {
+async fn global(layout: &DataFolder, args: &GlobalDrillArgs) -> anyhow::Result<GlobalVerdict> {
     let table = LiveGlobalTable::create(layout).await?;
     let drill = GlobalDrill {
         clients: args.clients,
@@ -209,8 +212,12 @@ async fn global(layout: &Layout, args: &GlobalDrillArgs) -> anyhow::Result<Globa
     verdict
 }
 
-async fn lost_region(layout: &Layout, args: &RegionDrillArgs) -> anyhow::Result<RegionVerdict> {
-    let regions = LiveRegions::open(layout, &Config::load(args.config.as_deref())?, args.engine)?;
+async fn lost_region(
+    layout: &DataFolder,
+    args: &RegionDrillArgs,
+) -> anyhow::Result<RegionLossVerdict> {
+    let regions =
+        LiveRegionPair::open(layout, &Config::load(args.config.as_deref())?, args.engine)?;
     let on_progress = timeline_printer(args.json);
     // Catch Ctrl-C to clean up: the killed region may hold the user's own databases too.
     let verdict = tokio::select! {

@@ -5,15 +5,15 @@ use std::net::IpAddr;
 
 use anyhow::{Context, bail};
 
-use quorate_control::{CatalogError, EndpointAddress, Exposure, Txn};
+use quorate_control::{CatalogError, EndpointAddress, NetworkExposure, Txn};
 use quorate_floating::find_occupied;
 use quorate_installation::host::load_config;
 use quorate_installation::network::{EXPOSING_SERVICES, read_status};
-use quorate_installation::reach::GatewayRegion;
-use quorate_network::{Allocator, ApiAddress, EndpointMove, MovePlanner, RegionHosts};
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_network::{AddressAllocator, ApiAddress, EndpointMove, MovePlanner, RegionHosts};
 
-use crate::cli::{EndpointsCommand, MoveArgs};
-use crate::table::{print_table, say};
+use crate::cli::{EndpointsCommand, EndpointsMoveArgs};
+use crate::output::{print_table, say};
 
 const API: &str = "api";
 const NO_PROBE: &str = "no node can check whether the new addresses are free";
@@ -27,7 +27,7 @@ pub(crate) async fn endpoints(command: EndpointsCommand) -> anyhow::Result<()> {
     let region = GatewayRegion::follow(&layout, &layout.pick_region(args.region.clone())?)?;
     let status = read_status(&region.remote).await?;
     let taken = status.addresses.iter().filter(|it| it.rival.is_some());
-    let mut mover = Mover {
+    let mut mover = EndpointMover {
         occupied: taken.map(|it| it.address).collect(),
         ports: load_config(&layout, None)?.endpoint_ports,
         region,
@@ -56,16 +56,16 @@ pub(crate) async fn endpoints(command: EndpointsCommand) -> anyhow::Result<()> {
     Ok(())
 }
 
-struct Mover {
+struct EndpointMover {
     region: GatewayRegion,
     /// The addresses at which other machines answer.
     occupied: BTreeSet<IpAddr>,
     ports: (u16, u16),
 }
 
-impl Mover {
+impl EndpointMover {
     /// Moves all chosen resources in one transaction.
-    async fn run(&mut self, args: &MoveArgs) -> anyhow::Result<Vec<EndpointMove>> {
+    async fn run(&mut self, args: &EndpointsMoveArgs) -> anyhow::Result<Vec<EndpointMove>> {
         let catalog = self.region.remote.catalog();
         let mut free = BTreeSet::new();
         for _ in 0..ATTEMPTS_MAX {
@@ -94,7 +94,7 @@ impl Mover {
         is_dry_run: bool,
     ) -> anyhow::Result<Option<IpAddr>> {
         let catalog = self.region.remote.catalog();
-        let mut allocator = Allocator::read(catalog.view())?;
+        let mut allocator = AddressAllocator::read(catalog.view())?;
         self.occupied.iter().for_each(|it| allocator.exclude(*it));
         moves.iter().for_each(|it| allocator.take(it.to));
         if allocator.offers(from) {
@@ -121,7 +121,7 @@ impl Mover {
     /// Plans until all new addresses are known to be free. `free` has those that were probed.
     async fn plan(
         &mut self,
-        args: &MoveArgs,
+        args: &EndpointsMoveArgs,
         free: &mut BTreeSet<IpAddr>,
     ) -> anyhow::Result<Vec<EndpointMove>> {
         let catalog = self.region.remote.catalog();
@@ -150,7 +150,10 @@ impl Mover {
 }
 
 /// The resources that the command names.
-fn choose(mut all: Vec<Exposure>, args: &MoveArgs) -> anyhow::Result<Vec<Exposure>> {
+fn choose(
+    mut all: Vec<NetworkExposure>,
+    args: &EndpointsMoveArgs,
+) -> anyhow::Result<Vec<NetworkExposure>> {
     let mut chosen = BTreeSet::new();
     for name in &args.resources {
         let name = name.to_lowercase();

@@ -12,16 +12,16 @@ use quorate_gateway::front_door::AccessKeyRecord;
 use quorate_installation::ca_bundle;
 use quorate_installation::client::ApiClient;
 use quorate_installation::host::host_config;
-use quorate_installation::layout::{Credentials, Layout};
-use quorate_installation::reach::GatewayRegion;
-use quorate_installation::tls::TlsOffer;
-use quorate_region::Identity;
+use quorate_installation::layout::{DataFolder, InitialAccessKey};
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::tls::ApiTlsSettings;
+use quorate_region::ProcessIdentity;
 
 use crate::cli::{CaArgs, EnvArgs};
-use crate::gateways::{self, GatewayRecord};
-use crate::greeting::shell_word;
+use crate::gateway_registry::{self, GatewayRecord};
 use crate::network::api_address;
-use crate::table::say;
+use crate::output::say;
+use crate::welcome_message::shell_word;
 
 /// How long the catalog may take to answer before this host's own files are trusted.
 const QUORUM_WAIT: Duration = Duration::from_secs(1);
@@ -104,7 +104,10 @@ async fn settings(args: &EnvArgs) -> anyhow::Result<(ApiClient, String, Option<P
 }
 
 /// The API's floating address, which outlives this host. None in a region without one, or without a quorum.
-async fn floating_api(layout: &Layout, client: &ApiClient) -> anyhow::Result<Option<SocketAddr>> {
+async fn floating_api(
+    layout: &DataFolder,
+    client: &ApiClient,
+) -> anyhow::Result<Option<SocketAddr>> {
     if client.api.ip().is_loopback() && host_config(layout).is_none() {
         return Ok(None);
     }
@@ -131,7 +134,7 @@ fn provider_block(
     url: &str,
     bundle: Option<&Path>,
 ) -> String {
-    let Credentials {
+    let InitialAccessKey {
         access_key_id,
         secret_access_key,
     } = credentials;
@@ -158,9 +161,9 @@ fn provider_block(
 
 /// A client of this host's gateway, or else of another one of the region, with its TLS settings.
 pub(super) async fn gateway_of(
-    layout: &Layout,
+    layout: &DataFolder,
     region: RegionName,
-) -> anyhow::Result<(ApiClient, TlsOffer)> {
+) -> anyhow::Result<(ApiClient, ApiTlsSettings)> {
     let (api, tls, credentials) = match (layout.running(), layout.credentials()) {
         (Some(running), Ok(credentials)) if !is_deleted(layout, &region, &credentials).await? => {
             (running.api, running.tls, credentials)
@@ -186,9 +189,9 @@ pub(super) async fn gateway_of(
 
 /// Whether this host's own access key was deleted, which any other host can do. Without a catalog quorum the key counts as valid.
 async fn is_deleted(
-    layout: &Layout,
+    layout: &DataFolder,
     region: &RegionName,
-    key: &Credentials,
+    key: &InitialAccessKey,
 ) -> anyhow::Result<bool> {
     if host_config(layout).is_none() {
         return Ok(false);
@@ -204,13 +207,13 @@ async fn is_deleted(
 
 /// A gateway and an access key of the region, for a host that has none of its own.
 async fn from_catalog(
-    layout: &Layout,
+    layout: &DataFolder,
     region: &RegionName,
-) -> anyhow::Result<(SocketAddr, TlsOffer, Credentials)> {
+) -> anyhow::Result<(SocketAddr, ApiTlsSettings, InitialAccessKey)> {
     let catalog = GatewayRegion::follow(layout, region)?.remote.catalog();
     let gateways = catalog.list::<GatewayRecord>().await?;
     let gateways = gateways.into_iter().map(|stored| stored.record).collect();
-    let GatewayRecord { api, tls, .. } = gateways::newest(gateways).with_context(|| {
+    let GatewayRecord { api, tls, .. } = gateway_registry::newest(gateways).with_context(|| {
         format!("no gateway of {region} has run yet: start one with `quorate gateway`")
     })?;
     let keys = catalog.list::<AccessKeyRecord>().await?;
@@ -220,7 +223,7 @@ async fn from_catalog(
         .with_context(|| {
             format!("{region} has no access key yet: make one with `quorate keys create`")
         })?;
-    let credentials = Credentials {
+    let credentials = InitialAccessKey {
         access_key_id: key.id,
         secret_access_key: key.record.secret,
     };
@@ -231,7 +234,7 @@ async fn from_catalog(
 pub(crate) fn ca(args: &CaArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     let region = layout.pick_region(args.region.clone())?;
-    let identity = Identity::load(&layout.own_identity(&region)?)?;
+    let identity = ProcessIdentity::load(&layout.own_identity(&region)?)?;
     say(identity.root_pem().trim_end());
     Ok(())
 }

@@ -9,16 +9,17 @@ use http::{Method, StatusCode};
 use quorate_gateway::front_door::RESET_PATH;
 use quorate_installation::health::{call_unsigned, check_health};
 
-use crate::cli::DataOption;
-use crate::table::say;
+use crate::cli::DataFolderOption;
+use crate::output::say;
 
 const RESET_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Fails unless the API is ready. It also tries test mode's folder, since an image's health check cannot know its container's
 /// mode.
-pub(crate) async fn health(data: DataOption) -> anyhow::Result<()> {
+pub(crate) async fn health(data: DataFolderOption) -> anyhow::Result<()> {
     check_health(
-        api_of(&data).or_else(|why| api_of(&DataOption { test: true, ..data }).map_err(|_| why))?,
+        api_of(&data)
+            .or_else(|why| api_of(&DataFolderOption { test: true, ..data }).map_err(|_| why))?,
     )
     .await?;
     say("The API is ready.");
@@ -26,8 +27,8 @@ pub(crate) async fn health(data: DataOption) -> anyhow::Result<()> {
 }
 
 /// Resets a region in test mode, and waits until the empty region is ready.
-pub(crate) async fn reset(data: DataOption) -> anyhow::Result<()> {
-    let api = api_of(&DataOption { test: true, ..data })?;
+pub(crate) async fn reset(data: DataFolderOption) -> anyhow::Result<()> {
+    let api = api_of(&DataFolderOption { test: true, ..data })?;
     match call_unsigned(api, Method::POST, RESET_PATH, RESET_TIMEOUT)
         .await?
         .status()
@@ -41,7 +42,7 @@ pub(crate) async fn reset(data: DataOption) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn api_of(data: &DataOption) -> anyhow::Result<SocketAddr> {
+fn api_of(data: &DataFolderOption) -> anyhow::Result<SocketAddr> {
     let layout = data.layout()?;
     let running = layout.running().filter(|running| running.is_alive());
     Ok(running

@@ -8,20 +8,20 @@ use anyhow::{Context, anyhow, ensure};
 use quorate_gateway::front_door::AccessKeyRecord;
 use quorate_installation::config::Config;
 use quorate_installation::host::{
-    INVITATION_BYTES_MAX, Invitation, Inviter, config_file, map_hosts,
+    HostInvitation, INVITATION_BYTES_MAX, InvitationIssuer, config_file, map_hosts,
 };
-use quorate_installation::layout::Layout;
+use quorate_installation::layout::DataFolder;
 use quorate_installation::network::read_status;
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_installation::region_setup::{create_region, ensure_credentials, load_ca};
-use quorate_network::{Advice, Naming};
-use quorate_region::Directory;
+use quorate_network::{EndpointNaming, NetworkWarning};
+use quorate_region::NodeDirectory;
 
 use super::serve::{only_node, run_gateway};
 use crate::cli::HostArgs;
-use crate::table::say;
+use crate::output::say;
 use crate::up::{give_key, store_key};
-use crate::{greeting, node, priority, shutdown};
+use crate::{cpu_priority, node, shutdown, welcome_message};
 
 const SERVICE_FOLDER: &str = "/var/lib/quorate-host";
 /// How long the message that the region is ready waits for the API's floating address.
@@ -31,7 +31,7 @@ const API_ADDRESS_WAIT: Duration = Duration::from_secs(15);
 pub(crate) async fn host(args: HostArgs) -> anyhow::Result<()> {
     ensure!(!args.data.test, "only `quorate up` has a test mode");
     let layout = if args.service {
-        Layout::new(Some(SERVICE_FOLDER.into()))?
+        DataFolder::new(Some(SERVICE_FOLDER.into()))?
     } else {
         args.data.layout()?
     };
@@ -61,7 +61,7 @@ pub(crate) async fn host(args: HostArgs) -> anyhow::Result<()> {
     let _lock = layout.take_lock()?;
     let mut config = Config::load(Some(&config_file(&layout)))?;
     config.is_host = true;
-    priority::claim_share();
+    cpu_priority::claim_share();
     let stop = shutdown::of_node(false)?;
     let keys = async {
         stop.all
@@ -80,14 +80,14 @@ pub(crate) async fn host(args: HostArgs) -> anyhow::Result<()> {
 }
 
 /// Installs a join token that `region renew` issued. False if standard input has none for this host.
-fn renew(layout: &Layout) -> anyhow::Result<bool> {
+fn renew(layout: &DataFolder) -> anyhow::Result<bool> {
     if std::io::stdin().is_terminal() {
         return Ok(false);
     }
     read_invitation().map_or(Ok(false), |invitation| invitation.renew(layout))
 }
 
-fn create(layout: &Layout, args: &HostArgs) -> anyhow::Result<()> {
+fn create(layout: &DataFolder, args: &HostArgs) -> anyhow::Result<()> {
     let map = map_hosts(&args.region, &args.new)?;
     let mut shared = Config::load(args.config.as_deref())?;
     if !args.floating_addresses.is_empty() {
@@ -101,10 +101,10 @@ fn create(layout: &Layout, args: &HostArgs) -> anyhow::Result<()> {
             .map_err(|why| anyhow!("this host cannot hold the floating addresses: {why}"))?;
     }
     create_region(layout, &map)?;
-    let inviter = Inviter {
+    let inviter = InvitationIssuer {
         ca: &load_ca(layout, &map.region)?,
         map: &map,
-        directory: &Directory::default(),
+        directory: &NodeDirectory::default(),
         config: args.config.as_deref(),
         floating_addresses: &args.floating_addresses,
     };
@@ -116,24 +116,30 @@ fn create(layout: &Layout, args: &HostArgs) -> anyhow::Result<()> {
     shared
         .endpoint_names
         .extend(args.new.iter().map(ToString::to_string));
-    if shared.floating_addresses.is_empty() && shared.naming() == Naming::Address {
-        let Advice { found, remedy } = Advice::unprotected();
+    if shared.floating_addresses.is_empty() && shared.naming() == EndpointNaming::Address {
+        let NetworkWarning { found, remedy } = NetworkWarning::unprotected();
         say(&format!("\n{found} {remedy}"));
     }
     Ok(())
 }
 
 /// Formats a `quorate host` command line with `options`, for the user to paste on another host.
-pub(super) fn host_command(layout: &Layout, options: &str) -> String {
+pub(super) fn host_command(layout: &DataFolder, options: &str) -> String {
     if layout.root().as_os_str() == SERVICE_FOLDER {
         format!("sudo quorate host{options} --service")
     } else {
-        format!("quorate host{options}{}", greeting::data_option(layout))
+        format!(
+            "quorate host{options}{}",
+            welcome_message::data_option(layout)
+        )
     }
 }
 
 /// Prints, for each host but the first, the command with which it joins the region.
-pub(super) fn print_invitations(layout: &Layout, inviter: &Inviter<'_>) -> anyhow::Result<()> {
+pub(super) fn print_invitations(
+    layout: &DataFolder,
+    inviter: &InvitationIssuer<'_>,
+) -> anyhow::Result<()> {
     let command = host_command(layout, " --join");
     say("Paste one line on each other host. The lines are secrets.");
     for node in &inviter.map.nodes[1..] {
@@ -148,16 +154,16 @@ pub(super) fn print_invitations(layout: &Layout, inviter: &Inviter<'_>) -> anyho
     Ok(())
 }
 
-fn read_invitation() -> anyhow::Result<Invitation> {
+fn read_invitation() -> anyhow::Result<HostInvitation> {
     let mut text = Vec::new();
     std::io::stdin()
         .take(INVITATION_BYTES_MAX as u64)
         .read_to_end(&mut text)?;
-    Invitation::parse(&String::from_utf8_lossy(&text))
+    HostInvitation::parse(&String::from_utf8_lossy(&text))
 }
 
 /// Creates a new region's first access key, and the encryption key of its backup archive.
-async fn make_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
+async fn make_keys(layout: &DataFolder, config: &Config) -> anyhow::Result<()> {
     let region = GatewayRegion::follow(layout, &layout.pick_region(None)?)?;
     if !layout.ca(region.name()).exists() {
         return Ok(());
@@ -188,7 +194,7 @@ async fn make_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
     say(&format!(
         "{} is ready. Next: eval \"$(quorate env{})\"",
         region.name(),
-        greeting::data_option(layout)
+        welcome_message::data_option(layout)
     ));
     Ok(())
 }

@@ -4,18 +4,18 @@ use anyhow::{Context, ensure};
 use serde::Serialize;
 
 use quorate_base::{AccountId, RegionName, UnixMillis};
-use quorate_cloudtrail::{Event, Trail};
+use quorate_cloudtrail::{AuditEvent, AuditTrail};
 use quorate_control::{Catalog, Txn};
-use quorate_iam::{AccessKeyRecord, Directory, Limits, UserKey};
+use quorate_iam::{AccessKeyRecord, IamDirectory, KeyPermissions, UserKey};
 use quorate_installation::access_keys;
-use quorate_installation::layout::{Credentials, Layout};
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::layout::{DataFolder, InitialAccessKey};
+use quorate_installation::region_clients::GatewayRegion;
 
 use crate::cli::{CreateKeyArgs, KeysArgs, KeysCommand, ShowArgs};
-use crate::table::{print_json, print_table, say};
+use crate::output::{print_json, print_table, say};
 
 #[derive(Serialize)]
-struct KeyRow {
+struct AccessKeyRow {
     access_key_id: String,
     account: String,
     created_at: UnixMillis,
@@ -32,8 +32,8 @@ pub(crate) async fn keys(args: KeysArgs) -> anyhow::Result<()> {
     }
 }
 
-fn directory(regions: &[GatewayRegion]) -> Directory {
-    Directory::new(
+fn directory(regions: &[GatewayRegion]) -> IamDirectory {
+    IamDirectory::new(
         regions
             .iter()
             .map(|region| region.remote.catalog())
@@ -41,8 +41,8 @@ fn directory(regions: &[GatewayRegion]) -> Directory {
     )
 }
 
-fn credentials_of(key: UserKey) -> Credentials {
-    Credentials {
+fn credentials_of(key: UserKey) -> InitialAccessKey {
+    InitialAccessKey {
         access_key_id: key.id,
         secret_access_key: key.secret,
     }
@@ -56,10 +56,10 @@ async fn user_keys(regions: &[GatewayRegion]) -> anyhow::Result<Vec<UserKey>> {
 
 /// Reads the credentials of the IAM user's access key with this id.
 pub(super) async fn of_user(
-    layout: &Layout,
+    layout: &DataFolder,
     region: &RegionName,
     id: &str,
-) -> anyhow::Result<Credentials> {
+) -> anyhow::Result<InitialAccessKey> {
     let keys = user_keys(&[GatewayRegion::follow(layout, region)?]).await?;
     keys.into_iter()
         .find(|key| key.id == id)
@@ -79,8 +79,9 @@ async fn account_of(region: &GatewayRegion) -> anyhow::Result<AccountId> {
 
 /// These commands bypass the gateway, so they write their own audit record.
 async fn record(region: &GatewayRegion, operation: &str, id: &str) -> anyhow::Result<()> {
-    let trail = Trail::start([(region.name().clone(), region.remote.catalog())]);
-    let mut event = Event::of_command("iam", operation, region.name(), &account_of(region).await?);
+    let trail = AuditTrail::start([(region.name().clone(), region.remote.catalog())]);
+    let mut event =
+        AuditEvent::of_command("iam", operation, region.name(), &account_of(region).await?);
     event.remark("accessKeyId", id);
     trail.keep(&event).await;
     Ok(())
@@ -90,7 +91,7 @@ async fn create(args: CreateKeyArgs) -> anyhow::Result<()> {
     let show = &args.show;
     let regions = args.show.follow_regions()?;
     let credentials = if args.read_only || !args.service.is_empty() || !args.table.is_empty() {
-        let limits = Limits {
+        let limits = KeyPermissions {
             is_read_only: args.read_only,
             services: args.service,
             tables: args.table,
@@ -129,12 +130,12 @@ async fn create(args: CreateKeyArgs) -> anyhow::Result<()> {
 }
 
 async fn list(show: &ShowArgs) -> anyhow::Result<()> {
-    let mut rows: Vec<KeyRow> = Vec::new();
+    let mut rows: Vec<AccessKeyRow> = Vec::new();
     let regions = show.follow_regions()?;
     for region in &regions {
         for stored in region.remote.catalog().list::<AccessKeyRecord>().await? {
             if !rows.iter().any(|row| row.access_key_id == stored.id) {
-                rows.push(KeyRow {
+                rows.push(AccessKeyRow {
                     access_key_id: stored.id,
                     account: stored.record.account.to_string(),
                     created_at: stored.record.created_at,
@@ -143,12 +144,17 @@ async fn list(show: &ShowArgs) -> anyhow::Result<()> {
             }
         }
     }
-    rows.extend(user_keys(&regions).await?.into_iter().map(|key| KeyRow {
-        access_key_id: key.id,
-        account: key.account,
-        created_at: key.created_at,
-        user: Some(key.user),
-    }));
+    rows.extend(
+        user_keys(&regions)
+            .await?
+            .into_iter()
+            .map(|key| AccessKeyRow {
+                access_key_id: key.id,
+                account: key.account,
+                created_at: key.created_at,
+                user: Some(key.user),
+            }),
+    );
     if show.json {
         return print_json(&rows);
     }

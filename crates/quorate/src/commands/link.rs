@@ -4,12 +4,12 @@ use anyhow::ensure;
 use serde::Serialize;
 
 use quorate_base::RegionName;
-use quorate_control::{Link, Stored};
-use quorate_installation::links;
-use quorate_installation::reach::GatewayRegion;
+use quorate_control::{RegionLink, StoredRecord};
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_links;
 
-use crate::cli::{LinkCommand, LinkEnds};
-use crate::table::{print_json, print_table};
+use crate::cli::{LinkCommand, RegionPairArgs};
+use crate::output::{print_json, print_table};
 
 #[derive(Serialize)]
 struct LinkRow {
@@ -33,7 +33,7 @@ pub(crate) async fn link(command: LinkCommand) -> anyhow::Result<()> {
     }
 }
 
-async fn change(ends: &LinkEnds, change: impl Fn(&mut Link)) -> anyhow::Result<()> {
+async fn change(ends: &RegionPairArgs, change: impl Fn(&mut RegionLink)) -> anyhow::Result<()> {
     let layout = ends.data.layout()?;
     let mut regions = vec![GatewayRegion::follow(&layout, &ends.from)?];
     if !ends.one_way {
@@ -46,7 +46,7 @@ async fn change(ends: &LinkEnds, change: impl Fn(&mut Link)) -> anyhow::Result<(
         regions.push(GatewayRegion::follow(&layout, &ends.to)?);
     }
     for (from, to) in regions.iter().zip([&ends.to, &ends.from]) {
-        links::change(from, to, &change).await?;
+        region_links::change(from, to, &change).await?;
     }
     show(&regions, ends.json).await
 }
@@ -54,7 +54,7 @@ async fn change(ends: &LinkEnds, change: impl Fn(&mut Link)) -> anyhow::Result<(
 async fn show(regions: &[GatewayRegion], json: bool) -> anyhow::Result<()> {
     let mut rows = Vec::new();
     for region in regions {
-        for Stored { id, record, .. } in region.remote.catalog().list::<Link>().await? {
+        for StoredRecord { id, record, .. } in region.remote.catalog().list::<RegionLink>().await? {
             let state = match (record.token, record.is_cut) {
                 (None, _) => "given up",
                 (_, true) => "cut",

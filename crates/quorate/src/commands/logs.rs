@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use anyhow::ensure;
 
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegion;
 
 use crate::cli::LogsArgs;
 use crate::log_files;
-use crate::table::say;
+use crate::output::say;
 
 /// The polling interval when following a log.
 const FOLLOW_EVERY: Duration = Duration::from_millis(300);

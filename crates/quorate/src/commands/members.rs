@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use quorate_elasticache::api::members::TABLES;
-use quorate_rds_api::members::{
+use quorate_elasticache::api::request_params::TABLES;
+use quorate_rds_api::request_params::{
     AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, MULTI_AZ_CLUSTERS, OTHERS,
 };
-use quorate_wire::members::{Handling, Listed, Table};
+use quorate_wire::parameters::{ParameterHandling, ParameterListing, ParameterTable};
 
 use crate::cli::MembersArgs;
-use crate::table::{print_json, print_table, say};
+use crate::output::{print_json, print_table, say};
 
 /// Lists the request parameters of one action, or of all.
 pub(crate) fn members(args: &MembersArgs) -> anyhow::Result<()> {
@@ -19,7 +19,7 @@ pub(crate) fn members(args: &MembersArgs) -> anyhow::Result<()> {
         &AURORA_CLUSTERS,
         &AURORA_INSTANCES,
     ];
-    let rds: Vec<&Table> = rds.into_iter().chain(&OTHERS).collect();
+    let rds: Vec<&ParameterTable> = rds.into_iter().chain(&OTHERS).collect();
     let services = [("rds", rds), ("elasticache", TABLES.iter().collect())];
     if args.markdown {
         say(&without_effect(
@@ -27,13 +27,13 @@ pub(crate) fn members(args: &MembersArgs) -> anyhow::Result<()> {
         ));
         return Ok(());
     }
-    let is_requested = |listed: &Listed| {
+    let is_requested = |listed: &ParameterListing| {
         args.action
             .as_ref()
             .is_none_or(|action| action.eq_ignore_ascii_case(listed.action))
     };
     let listed = services.map(|(service, tables)| {
-        let members = tables.into_iter().flat_map(Table::listing);
+        let members = tables.into_iter().flat_map(ParameterTable::listing);
         (service, members.filter(is_requested).collect::<Vec<_>>())
     });
     anyhow::ensure!(
@@ -48,11 +48,11 @@ pub(crate) fn members(args: &MembersArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn row(listed: &Listed) -> [String; 4] {
+fn row(listed: &ParameterListing) -> [String; 4] {
     let mut fate = String::from(match listed.fate {
-        Handling::ActedOn => "acted on",
-        Handling::Recorded => "recorded, without effect",
-        Handling::Refused => "refused",
+        ParameterHandling::ActedOn => "acted on",
+        ParameterHandling::Recorded => "recorded, without effect",
+        ParameterHandling::Refused => "refused",
     });
     if !listed.unless.is_empty() {
         fate += &format!(" (accepted: {})", listed.unless.join(", "));
@@ -69,14 +69,14 @@ fn row(listed: &Listed) -> [String; 4] {
 }
 
 /// The table of request parameters that are only stored, in `docs/reference/compatibility.md`.
-fn without_effect<'t>(tables: impl Iterator<Item = &'t Table>) -> String {
+fn without_effect<'t>(tables: impl Iterator<Item = &'t ParameterTable>) -> String {
     let mut lines = vec![String::from(
         "| resource | stored, but without effect |\n| --- | --- |",
     )];
     for table in tables {
-        let recorded: Vec<Listed> = table
+        let recorded: Vec<ParameterListing> = table
             .listing()
-            .filter(|listed| listed.fate == Handling::Recorded)
+            .filter(|listed| listed.fate == ParameterHandling::Recorded)
             .collect();
         let names: BTreeSet<String> = recorded
             .iter()

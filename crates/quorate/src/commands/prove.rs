@@ -10,13 +10,13 @@ use anyhow::{Context, ensure};
 use comfy_table::Table;
 use comfy_table::presets::NOTHING;
 
-use quorate_drills::{COLUMNS, EXIT_NOT_RUN, Proof, Row};
+use quorate_drills::{COLUMNS, EXIT_NOT_RUN, ProveResults, Scenario};
 use quorate_installation::config::Config;
-use quorate_live::prove::Prover;
+use quorate_live::prove::ScenarioRunner;
 
 use crate::cli::ProveArgs;
+use crate::output::{print_json, say};
 use crate::shutdown;
-use crate::table::{print_json, say};
 
 /// The width of the table where no terminal says otherwise.
 const WIDTH: usize = 120;
@@ -46,12 +46,13 @@ async fn run(args: &ProveArgs) -> anyhow::Result<u8> {
         let opened = OpenOptions::new().create(true).append(true).open(page);
         opened.with_context(|| cannot_write(page))?;
     }
-    let is_wanted = |row: &Row| args.only.is_empty() || args.only.contains(row);
-    let rows: Vec<Row> = Row::ALL.into_iter().filter(is_wanted).collect();
+    let is_wanted = |row: &Scenario| args.only.is_empty() || args.only.contains(row);
+    let rows: Vec<Scenario> = Scenario::ALL.into_iter().filter(is_wanted).collect();
     let phase = Duration::from_secs(args.seconds);
-    let mut prover = Prover::new(config, args.config.clone(), phase, shutdown::on_signals()?);
+    let mut prover =
+        ScenarioRunner::new(config, args.config.clone(), phase, shutdown::on_signals()?);
     let removed = prover.run(&rows).await;
-    let proof = Proof::new(setting(args.seconds)?, prover.into_reports());
+    let proof = ProveResults::new(setting(args.seconds)?, prover.into_reports());
     if args.json {
         print_json(&proof)?;
     } else {
@@ -99,7 +100,7 @@ fn width() -> usize {
 }
 
 /// Formats the results of `quorate prove` as a table with notes.
-fn text(proof: &Proof, width: usize) -> String {
+fn text(proof: &ProveResults, width: usize) -> String {
     let wide = table(proof, 1);
     let fits = wide.lines().all(|line| line.len() <= width);
     let table = if fits { wide } else { table(proof, WORDY) };
@@ -110,7 +111,7 @@ fn text(proof: &Proof, width: usize) -> String {
 }
 
 /// Formats the results. The first `stacked` columns are merged into one, a line each. Numeric headings take a line for each word.
-fn table(proof: &Proof, stacked: usize) -> String {
+fn table(proof: &ProveResults, stacked: usize) -> String {
     let stack = |cells: &[String]| {
         let (first, rest) = cells.split_at(stacked);
         [&[first.join("\n  ")], rest].concat()
@@ -132,15 +133,15 @@ fn table(proof: &Proof, stacked: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use quorate_drills::{Measured, RowReport};
+    use quorate_drills::{ScenarioMeasurements, ScenarioReport};
 
     use super::*;
 
     #[test]
     fn the_table_fits_wide_and_narrow_terminals_with_all_its_cells() {
         let measured = |row| {
-            let mut report = RowReport::not_run(row, String::new());
-            report.measured = Some(Measured {
+            let mut report = ScenarioReport::not_run(row, String::new());
+            report.measured = Some(ScenarioMeasurements {
                 without_writes_us: 12_300_000,
                 acknowledged: 12_000,
                 lost: 600,
@@ -153,7 +154,7 @@ mod tests {
             });
             report
         };
-        let proof = Proof::new(String::new(), Row::ALL.map(measured).into());
+        let proof = ProveResults::new(String::new(), Scenario::ALL.map(measured).into());
         for (width, is_one_line) in [(120, true), (80, false)] {
             let text = text(&proof, width);
             assert!(text.lines().all(|line| line.len() <= width), "{text}");
@@ -161,7 +162,7 @@ mod tests {
                 proof
                     .rows
                     .iter()
-                    .flat_map(RowReport::cells)
+                    .flat_map(ScenarioReport::cells)
                     .all(|cell| text.contains(&cell))
             );
             let first = text.lines().find(|line| line.starts_with("RDS Multi-AZ"));

@@ -5,21 +5,23 @@ use std::time::{Duration, Instant};
 use anyhow::{anyhow, bail, ensure};
 
 use quorate_archive::{Archive, ArchiveConfig};
-use quorate_control::{AwaitedNodes, CatalogError, Draft, RestoreProgress};
+use quorate_control::{AwaitedNodes, CatalogDraft, CatalogError, RestoreProgress};
 use quorate_installation::config::Config;
 use quorate_installation::data_key::RootKeys;
-use quorate_installation::host::{Inviter, host_config};
-use quorate_installation::layout::Layout;
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::host::{InvitationIssuer, host_config};
+use quorate_installation::layout::DataFolder;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_installation::region_setup::{load_ca, load_map};
 use quorate_rds::model::reported_name;
-use quorate_recovery::{ResourceRecovery, Restoration, RestoreOptions, flush, lay_out, read_key};
+use quorate_recovery::{
+    RegionRestoreState, ResourceRecovery, RestoreOptions, flush, read_key, recreate_regions,
+};
 
 use super::host::{host_command, print_invitations};
 use crate::cli::RestoreArgs;
+use crate::output::{print_table, say};
 use crate::shutdown;
-use crate::table::{print_table, say};
-use crate::up::Children;
+use crate::up::NodeSupervisor;
 
 const POLL_EVERY: Duration = Duration::from_millis(250);
 const REPORT_EVERY: Duration = Duration::from_secs(10);
@@ -33,7 +35,7 @@ pub(crate) async fn restore(args: RestoreArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     let config = Config::load(args.config.as_deref())?;
     let place = place_of(&args, &config, &layout)?;
-    if Restoration::unfinished(&layout)?.is_empty() {
+    if RegionRestoreState::unfinished(&layout)?.is_empty() {
         let options = RestoreOptions {
             key: read_key(&args.key)?,
             root_keys: RootKeys::of(&config)?,
@@ -43,9 +45,9 @@ pub(crate) async fn restore(args: RestoreArgs) -> anyhow::Result<()> {
             despite_damage: args.despite_damage,
             config: config.clone(),
         };
-        lay_out(&layout, &Archive::open_to_read(&place)?, &options).await?;
+        recreate_regions(&layout, &Archive::open_to_read(&place)?, &options).await?;
     }
-    let restorations = Restoration::unfinished(&layout)?;
+    let restorations = RegionRestoreState::unfinished(&layout)?;
     if let Some(restoration) = restorations.iter().find(|one| one.has_hosts) {
         invite_hosts(&layout, restoration, &config)?;
         return follow_all(&layout, &restorations).await;
@@ -62,7 +64,7 @@ pub(crate) async fn restore(args: RestoreArgs) -> anyhow::Result<()> {
         .iter()
         .filter(|restoration| restoration.is_local);
     let nodes = local.flat_map(|restoration| layout.nodes(&restoration.region));
-    let children = Children::new(
+    let children = NodeSupervisor::new(
         layout.clone(),
         config.file.clone(),
         Vec::new(),
@@ -78,10 +80,14 @@ pub(crate) async fn restore(args: RestoreArgs) -> anyhow::Result<()> {
 }
 
 /// Makes this data folder that of the restored region's first host, and prints the command that starts each host.
-fn invite_hosts(layout: &Layout, restoration: &Restoration, config: &Config) -> anyhow::Result<()> {
+fn invite_hosts(
+    layout: &DataFolder,
+    restoration: &RegionRestoreState,
+    config: &Config,
+) -> anyhow::Result<()> {
     let name = &restoration.region;
     let map = load_map(layout, name)?;
-    let inviter = Inviter {
+    let inviter = InvitationIssuer {
         ca: &load_ca(layout, name)?,
         map: &map,
         directory: &GatewayRegion::follow(layout, name)?
@@ -102,7 +108,11 @@ fn invite_hosts(layout: &Layout, restoration: &Restoration, config: &Config) -> 
     Ok(())
 }
 
-fn place_of(args: &RestoreArgs, config: &Config, layout: &Layout) -> anyhow::Result<ArchiveConfig> {
+fn place_of(
+    args: &RestoreArgs,
+    config: &Config,
+    layout: &DataFolder,
+) -> anyhow::Result<ArchiveConfig> {
     let own = config
         .archive
         .clone()
@@ -127,7 +137,10 @@ fn place_of(args: &RestoreArgs, config: &Config, layout: &Layout) -> anyhow::Res
     Ok(ArchiveConfig::Folder(named))
 }
 
-async fn follow_all(layout: &Layout, restorations: &[Restoration]) -> anyhow::Result<()> {
+async fn follow_all(
+    layout: &DataFolder,
+    restorations: &[RegionRestoreState],
+) -> anyhow::Result<()> {
     let mut missing = 0;
     for restoration in restorations {
         let name = &restoration.region;
@@ -197,7 +210,7 @@ async fn follow(
             }
             Err(error) => return Err(error.into()),
             Ok(None) => {
-                let now = Draft::of(catalog.view());
+                let now = CatalogDraft::of(catalog.view());
                 let states = resources
                     .iter()
                     .map(|resource| resource.progress(&now))

@@ -3,29 +3,29 @@
 use serde_json::json;
 
 use quorate_installation::network::read_status;
-use quorate_installation::reach::GatewayRegion;
-use quorate_network::{GroupChange, GroupStatus, NetworkStatus};
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_network::{NetworkStatus, SecurityGroupChange, SecurityGroupStatus};
 
-use crate::cli::{GroupOption, SecurityGroupCommand, ShowArgs};
-use crate::table::{print_json, print_table, say};
+use crate::cli::{SecurityGroupCommand, SecurityGroupOption, ShowArgs};
+use crate::output::{print_json, print_table, say};
 
 /// Changes or lists security groups.
 pub(crate) async fn security_group(command: SecurityGroupCommand) -> anyhow::Result<()> {
     match command {
         SecurityGroupCommand::Allow { group, sources } => {
-            change(group, GroupChange::Allow(sources)).await
+            change(group, SecurityGroupChange::Allow(sources)).await
         }
         SecurityGroupCommand::Revoke { group, sources } => {
-            change(group, GroupChange::Revoke(sources)).await
+            change(group, SecurityGroupChange::Revoke(sources)).await
         }
-        SecurityGroupCommand::Delete(group) => change(group, GroupChange::Delete).await,
+        SecurityGroupCommand::Delete(group) => change(group, SecurityGroupChange::Delete).await,
         SecurityGroupCommand::List(args) => list(args).await,
     }
 }
 
 async fn change(
-    GroupOption { id, data, region }: GroupOption,
-    change: GroupChange,
+    SecurityGroupOption { id, data, region }: SecurityGroupOption,
+    change: SecurityGroupChange,
 ) -> anyhow::Result<()> {
     let layout = data.layout()?;
     let region = GatewayRegion::follow(&layout, &layout.pick_region(region)?)?;
@@ -78,7 +78,7 @@ async fn list(args: ShowArgs) -> anyhow::Result<()> {
     }
 }
 
-fn row(group: &GroupStatus) -> [String; 3] {
+fn row(group: &SecurityGroupStatus) -> [String; 3] {
     let sources = match &group.sources {
         None => String::from("not defined: no effect"),
         Some(sources) if sources.is_empty() => String::from("only the region's hosts"),
@@ -87,7 +87,7 @@ fn row(group: &GroupStatus) -> [String; 3] {
     [group.id.clone(), sources, resources(group)]
 }
 
-fn resources(group: &GroupStatus) -> String {
+fn resources(group: &SecurityGroupStatus) -> String {
     Vec::from_iter(group.resources.iter().cloned()).join(", ")
 }
 

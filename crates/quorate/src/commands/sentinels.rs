@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use serde::Serialize;
 
 use quorate_base::{RegionName, ZoneName};
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_elasticache::agent::SENTINEL_CLIENT;
-use quorate_elasticache::model::Sentinel;
+use quorate_elasticache::model::NodeSentinels;
 
 use crate::cli::ShowArgs;
-use crate::table::{print_json, print_table, say};
+use crate::output::{print_json, print_table, say};
 
 #[derive(Serialize)]
 struct SentinelsOutput {
@@ -41,7 +41,7 @@ struct SentinelRow {
 pub(crate) async fn show_sentinels(args: ShowArgs) -> anyhow::Result<()> {
     let mut regions = Vec::new();
     for region in args.follow_regions()? {
-        let sentinels = region.remote.catalog().list::<Sentinel>().await?;
+        let sentinels = region.remote.catalog().list::<NodeSentinels>().await?;
         regions.push(RegionSentinels {
             region: region.name().clone(),
             user: SENTINEL_CLIENT,
@@ -58,7 +58,7 @@ pub(crate) async fn show_sentinels(args: ShowArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn row(stored: Stored<Sentinel>) -> SentinelRow {
+fn row(stored: StoredRecord<NodeSentinels>) -> SentinelRow {
     let node = stored.id.parse::<quorate_base::NodeId>().ok();
     SentinelRow {
         zone: node.map(|node| node.zone()),

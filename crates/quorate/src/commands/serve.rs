@@ -8,19 +8,19 @@ use tokio_util::sync::CancellationToken;
 use quorate_archive::ArchiveConfig;
 use quorate_installation::access_keys;
 use quorate_installation::config::Config;
-use quorate_installation::host::{Invitation, config_file, host_config};
-use quorate_installation::layout::{Credentials, Layout};
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::host::{HostInvitation, config_file, host_config};
+use quorate_installation::layout::{DataFolder, InitialAccessKey};
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_installation::region_setup::make_open_folder;
-use quorate_region::{Identity, PeerRole};
+use quorate_region::{PeerRole, ProcessIdentity};
 
+use crate::catalog_reachability::{ReachabilityTiming, watch_reach};
 use crate::cli::{GatewayArgs, NodeArgs};
+use crate::cpu_priority;
 use crate::gateway::{ApiListener, Gateway};
 use crate::node;
-use crate::priority;
-use crate::reach::{ReachTiming, watch_reach};
+use crate::output::say;
 use crate::shutdown;
-use crate::table::say;
 use crate::up::store_key;
 
 /// Runs one node.
@@ -54,13 +54,13 @@ pub(crate) async fn node(args: NodeArgs) -> anyhow::Result<()> {
         names.retain(|name| !config.endpoint_names.contains(name));
         config.endpoint_names.extend(names);
     }
-    priority::claim_share();
+    cpu_priority::claim_share();
     let stop = shutdown::of_node(args.child)?;
     node::run(folder, added, config, stop).await
 }
 
 /// Sets up the node that a join token is for. Returns its folder, and whether it had not used this token before.
-fn join_node(layout: &Layout, token: &Path) -> anyhow::Result<(PathBuf, bool)> {
+fn join_node(layout: &DataFolder, token: &Path) -> anyhow::Result<(PathBuf, bool)> {
     let identity = read_token(token)?;
     let PeerRole::Node(node) = &identity.role else {
         bail!("this token is for a gateway, not for a node")
@@ -68,11 +68,12 @@ fn join_node(layout: &Layout, token: &Path) -> anyhow::Result<(PathBuf, bool)> {
     let folder = layout.node(node);
     let file = folder.join("identity");
     // A renewed join token replaces the previous one.
-    let renewed = Identity::load(&file).is_ok_and(|known| known.generation < identity.generation);
+    let renewed =
+        ProcessIdentity::load(&file).is_ok_and(|known| known.generation < identity.generation);
     let is_new = renewed || !file.exists();
     if is_new {
         make_open_folder(&folder)?;
-        match Invitation::of_token(identity.clone()) {
+        match HostInvitation::of_token(identity.clone()) {
             Some(invitation) if host_config(layout).is_some() && invitation.renew(layout)? => {}
             Some(invitation) if !renewed && !config_file(layout).exists() => {
                 invitation.accept(layout)?;
@@ -87,7 +88,7 @@ fn join_node(layout: &Layout, token: &Path) -> anyhow::Result<(PathBuf, bool)> {
 }
 
 /// The folder of the node that has already joined from this data folder.
-pub(super) fn only_node(layout: &Layout) -> anyhow::Result<PathBuf> {
+pub(super) fn only_node(layout: &DataFolder) -> anyhow::Result<PathBuf> {
     let mut folders = Vec::new();
     for region in layout.regions() {
         let nodes = std::fs::read_dir(layout.region(&region).join("nodes"));
@@ -112,8 +113,8 @@ pub(super) fn only_node(layout: &Layout) -> anyhow::Result<PathBuf> {
     }
 }
 
-fn read_token(path: &Path) -> anyhow::Result<Identity> {
-    Identity::load(path).with_context(|| format!("cannot join with {}", path.display()))
+fn read_token(path: &Path) -> anyhow::Result<ProcessIdentity> {
+    ProcessIdentity::load(path).with_context(|| format!("cannot join with {}", path.display()))
 }
 
 /// Runs a gateway.
@@ -141,9 +142,9 @@ pub(crate) async fn gateway(args: GatewayArgs) -> anyhow::Result<()> {
 
 /// Runs a gateway for the regions that the data folder has joined, until `stop`.
 pub(super) async fn run_gateway(
-    layout: &Layout,
+    layout: &DataFolder,
     config: &Config,
-    key: Option<Credentials>,
+    key: Option<InitialAccessKey>,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     let regions = GatewayRegion::follow_all(layout)?;
@@ -163,8 +164,8 @@ pub(super) async fn run_gateway(
     }
     listener.switch.set_ready();
     let timing = match config.delegated_dns_port {
-        Some(_) => ReachTiming::OF_NAME_SERVER,
-        None => ReachTiming::USUAL,
+        Some(_) => ReachabilityTiming::OF_NAME_SERVER,
+        None => ReachabilityTiming::USUAL,
     };
     let reach = watch_reach(regions, listener.switch.clone(), timing);
     tokio::spawn(stop.run_until_cancelled_owned(reach));

@@ -5,8 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde::Serialize;
 
-use quorate_dynamodb::survey::{PartitionSurvey, TableSurvey};
-use quorate_installation::reach::GatewayRegion;
+use quorate_dynamodb::status_report::{PartitionStatusReport, TableStatusReport};
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_network::{AddressStatus, NetworkStatus};
 use quorate_views::status::{
     ClusterStatus, NodeStatus, RegionStatus, ResourceStatus, SentinelStatus, region_status,
@@ -14,7 +14,7 @@ use quorate_views::status::{
 
 use super::security_group::show_open;
 use crate::cli::ShowArgs;
-use crate::table::{print_json, print_table, say};
+use crate::output::{print_json, print_table, say};
 
 #[derive(Serialize)]
 struct StatusOutput {
@@ -34,7 +34,7 @@ pub(crate) async fn show_status(args: ShowArgs) -> anyhow::Result<()> {
             continue;
         }
         let followed = GatewayRegion::follow(&layout, &region)?;
-        let surveyor = followed.surveyor();
+        let surveyor = followed.partition_status_client();
         let mut status = region_status(&region, &followed.remote, Some(&surveyor)).await?;
         if let Some(running) = &running {
             status.mark_undelivered(&running.receivers);
@@ -174,7 +174,7 @@ fn show_addresses(network: &NetworkStatus) {
     }
 }
 
-fn show_tables(tables: &[TableSurvey]) {
+fn show_tables(tables: &[TableStatusReport]) {
     say("");
     let header = [
         "TABLE",
@@ -206,7 +206,7 @@ fn show_tables(tables: &[TableSurvey]) {
     print_table(header, rows.collect());
 }
 
-fn show_replication(tables: &[TableSurvey]) {
+fn show_replication(tables: &[TableStatusReport]) {
     let mut rows = Vec::new();
     for table in tables {
         for (to, backlog) in &table.replication {
@@ -241,7 +241,7 @@ fn show_replication(tables: &[TableSurvey]) {
     }
 }
 
-fn table_row(table: &TableSurvey) -> [String; 7] {
+fn table_row(table: &TableStatusReport) -> [String; 7] {
     [
         table.name.clone(),
         String::from(table.status),
@@ -253,7 +253,7 @@ fn table_row(table: &TableSurvey) -> [String; 7] {
     ]
 }
 
-fn partition_row(table: &str, partition: &PartitionSurvey) -> [String; 10] {
+fn partition_row(table: &str, partition: &PartitionStatusReport) -> [String; 10] {
     let followers = partition
         .replicas
         .iter()
@@ -281,7 +281,7 @@ fn partition_row(table: &str, partition: &PartitionSurvey) -> [String; 10] {
     ]
 }
 
-fn state_of(partition: &PartitionSurvey) -> String {
+fn state_of(partition: &PartitionStatusReport) -> String {
     let mut text = String::from(partition.state);
     if let Some(moving) = &partition.moving {
         text += &if moving.leaves == moving.joins {

@@ -4,11 +4,11 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use anyhow::Context;
-use quorate_insights::{InsightsRegion, Overview};
+use quorate_insights::{InsightsRegion, LoadOverview};
 
 use crate::cli::TopArgs;
 use crate::monitoring::insights_of;
-use crate::table::{print_json, print_table, say};
+use crate::output::{print_json, print_table, say};
 
 const REFRESH_EVERY: Duration = Duration::from_secs(2);
 const ROWS_MAX: usize = 10;
@@ -61,7 +61,7 @@ fn plain(text: &str, chars_max: usize) -> String {
         .collect()
 }
 
-fn print(overview: &Overview) {
+fn print(overview: &LoadOverview) {
     overview
         .findings
         .iter()

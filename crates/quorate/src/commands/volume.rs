@@ -7,14 +7,15 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use quorate_base::RegionName;
-use quorate_installation::reach::GatewayRegion;
-use quorate_rds::clusters::model::Progress;
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_rds::clusters::model::SegmentCopyProgress;
 use quorate_views::status::{
-    ClusterVolume, GroupStatus, Health, LogStatus, SegmentStatus, region_volumes,
+    ClusterVolume, ProtectionGroupStatus, SegmentHealthState, SegmentStatus, VolumeLogStatus,
+    region_volumes,
 };
 
 use crate::cli::{ShowArgs, VolumeArgs, VolumeCommand};
-use crate::table::{print_json, print_table, say};
+use crate::output::{print_json, print_table, say};
 
 /// The minimum time between the two status reports from which a log's growth rate is computed.
 const RATE_OVER_MS: u64 = 1_000;
@@ -122,13 +123,13 @@ async fn with_rate(region: &GatewayRegion, first: ClusterVolume) -> anyhow::Resu
 
 fn list_row(displayed: &RegionVolume) -> [String; 8] {
     let volume = &displayed.volume;
-    let lsn = |pick: fn(&LogStatus) -> u64| {
+    let lsn = |pick: fn(&VolumeLogStatus) -> u64| {
         volume
             .log
             .as_ref()
             .map_or_else(|| String::from("-"), |log| pick(log).to_string())
     };
-    let counts = Health::ALL.map(|health| (volume.count(health), health.as_str()));
+    let counts = SegmentHealthState::ALL.map(|health| (volume.count(health), health.as_str()));
     let counts = counts.iter().filter(|(count, _)| *count > 0);
     let counts: Vec<String> = counts.map(|(n, word)| format!("{n} {word}")).collect();
     [
@@ -161,7 +162,7 @@ fn show(volume: &ClusterVolume) {
     }
 }
 
-fn show_log(volume: &ClusterVolume, log: &LogStatus) {
+fn show_log(volume: &ClusterVolume, log: &VolumeLogStatus) {
     if log.epoch.0 != volume.epoch.0 {
         say(&format!(
             "the figures below were reported at epoch {}: the writer of epoch {} has not opened the volume yet",
@@ -191,7 +192,7 @@ fn show_log(volume: &ClusterVolume, log: &LogStatus) {
 }
 
 /// Network write amplification: each byte is sent once per copy, plus retransmissions.
-fn sent_for_each(log: &LogStatus) -> String {
+fn sent_for_each(log: &VolumeLogStatus) -> String {
     let hundredths = u128::from(log.sent_bytes) * 100;
     match hundredths.checked_div(u128::from(log.payload_bytes)) {
         Some(times) => format!(" ({}.{:02} for each)", times / 100, times % 100),
@@ -199,7 +200,7 @@ fn sent_for_each(log: &LogStatus) -> String {
     }
 }
 
-fn show_group(group: &GroupStatus) {
+fn show_group(group: &ProtectionGroupStatus) {
     say(&format!(
         "\nprotection group {}, membership {}",
         group.group, group.membership
@@ -238,7 +239,7 @@ fn segment_row(segment: &SegmentStatus) -> [String; 9] {
 }
 
 /// Formats a repair's progress. The total may be unknown: a segment's peers do not count the pages beforehand.
-fn progress(repair: Progress) -> String {
+fn progress(repair: SegmentCopyProgress) -> String {
     match repair.total {
         0 => format!("{} pages", repair.done),
         total => format!("{} of {total} pages", repair.done),
@@ -252,7 +253,7 @@ mod tests {
 
     #[test]
     fn bytes_sent_are_reported_for_each_byte_of_log() {
-        let log = |payload_bytes, sent_bytes| LogStatus {
+        let log = |payload_bytes, sent_bytes| VolumeLogStatus {
             epoch: VolumeEpoch(1),
             vcl: Lsn(1),
             vdl: Lsn(1),
@@ -268,7 +269,7 @@ mod tests {
 
     #[test]
     fn progress_without_an_end_reports_what_is_done() {
-        let reported = |done, total| progress(Progress { done, total });
+        let reported = |done, total| progress(SegmentCopyProgress { done, total });
         assert_eq!(reported(7, 0), "7 pages");
         assert_eq!(reported(7, 9), "7 of 9 pages");
     }

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 
 use quorate_base::NodeId;
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_views::status::region_status;
 
 use crate::cli::WaitArgs;
-use crate::table::say;
+use crate::output::say;
 
 const POLL_EVERY: Duration = Duration::from_millis(250);
 /// How long the region must stay healthy. Longer than a lease: a node that has just stopped counts as alive until its lease ends.
@@ -55,14 +55,20 @@ async fn lacks(regions: &[GatewayRegion], counts: &dyn Fn(Option<&NodeId>) -> bo
     let mut lacks = Vec::new();
     for region in regions {
         let name = region.name();
-        match region_status(name, &region.remote, Some(&region.surveyor())).await {
+        match region_status(
+            name,
+            &region.remote,
+            Some(&region.partition_status_client()),
+        )
+        .await
+        {
             Ok(status) => {
                 let joined = |id| status.nodes.iter().any(|node| node.node == id);
                 let voters = region.identity.map.voters();
                 let absent =
                     voters.filter(|voter| !joined(voter.id.clone()) && counts(Some(&voter.id)));
                 lacks.extend(absent.map(|voter| format!("The node {} has not joined.", voter.id)));
-                lacks.extend(status.lacks_of(counts));
+                lacks.extend(status.missing_redundancy_on(counts));
             }
             Err(why) => lacks.push(format!("{name} does not answer: {why:#}.")),
         }

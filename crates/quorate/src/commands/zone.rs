@@ -1,9 +1,9 @@
 //! `zone`: what can be done to the zones of a running `up`.
 
-use quorate_installation::control::{ZoneAction, ZoneRow, ask_control};
+use quorate_installation::control_socket::{ZoneAction, ZoneRow, ask_control};
 
 use crate::cli::{ZoneArgs, ZoneCommand};
-use crate::table::{print_json, print_table};
+use crate::output::{print_json, print_table};
 
 /// Lists the zones of a running `quorate up`, or kills, pauses, resumes or starts one.
 pub(crate) async fn zone(args: ZoneArgs) -> anyhow::Result<()> {

@@ -10,16 +10,16 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::sync::Mutex;
 
-use quorate_console::Board;
+use quorate_console::LiveState;
 use quorate_drills::{EXIT_BROKEN, EXIT_KEPT, Fault};
-use quorate_installation::layout::Layout;
+use quorate_installation::layout::DataFolder;
 
 const KEY: &str = "drill";
 const LINES_MAX: usize = 2_000;
 
 /// The state and output of a drill that the web console started.
 #[derive(Serialize)]
-struct Run {
+struct DrillRun {
     kind: String,
     /// The drill's state: `running`, `kept` (the guarantees held), `broken` or `not-run`.
     state: &'static str,
@@ -27,16 +27,16 @@ struct Run {
 }
 
 /// Runs the console's fault-injection drills on the regions of one data folder.
-pub(super) struct Drills {
-    layout: Layout,
+pub(super) struct ConsoleDrillRunner {
+    layout: DataFolder,
     config: Option<PathBuf>,
     /// Allows one drill at a time: two would kill two zones.
     turn: Arc<Mutex<()>>,
 }
 
-impl Drills {
-    pub(super) fn new(layout: Layout, config: Option<PathBuf>) -> Drills {
-        Drills {
+impl ConsoleDrillRunner {
+    pub(super) fn new(layout: DataFolder, config: Option<PathBuf>) -> ConsoleDrillRunner {
+        ConsoleDrillRunner {
             layout,
             config,
             turn: Arc::default(),
@@ -44,7 +44,7 @@ impl Drills {
     }
 
     /// Starts a fault-injection drill in the background.
-    pub(super) fn start(&self, kind: &str, fault: &str, board: &Board) -> anyhow::Result<()> {
+    pub(super) fn start(&self, kind: &str, fault: &str, board: &LiveState) -> anyhow::Result<()> {
         let fault: Fault = fault.parse().map_err(anyhow::Error::msg)?;
         let mut command = Command::new("/proc/self/exe");
         command.arg0("quorate").args(["drill", kind, "--data"]);
@@ -76,7 +76,7 @@ impl Drills {
             .kill_on_drop(true)
             .spawn()
             .context("the drill cannot start")?;
-        let mut run = Run {
+        let mut run = DrillRun {
             kind: kind.to_owned(),
             state: "running",
             lines: Vec::new(),
@@ -98,7 +98,11 @@ impl Drills {
 }
 
 /// Publishes each line of the drill's output to the console, and returns the drill's final state.
-async fn follow(mut child: Child, run: &mut Run, board: &Board) -> anyhow::Result<&'static str> {
+async fn follow(
+    mut child: Child,
+    run: &mut DrillRun,
+    board: &LiveState,
+) -> anyhow::Result<&'static str> {
     let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
     let mut errors = child.stderr.take().expect("it is piped");
     let mut complaint = String::new();

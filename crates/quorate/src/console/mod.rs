@@ -1,9 +1,9 @@
 //! This installation as the console sees it: the views of `quorate status`, and the commands `zone`, `link` and `drill`.
 
+mod backend;
 mod drills;
-mod parts;
-mod site;
 mod sql;
+mod state_sections;
 
-pub(crate) use site::LiveSite;
+pub(crate) use backend::GatewayConsoleBackend;
 pub(crate) use sql::with_query_service;

@@ -4,32 +4,36 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use quorate_control::CatalogError;
-use quorate_data_api::{DataService, Dialect, Directory, Refusal, Writer};
+use quorate_data_api::{ClusterLookup, DataApiError, DataService, Dialect, WriterConnectionInfo};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, id_of_cluster};
-use quorate_rds::offerings::Program;
-use quorate_wire::access::Need;
+use quorate_rds::offerings::EngineProgram;
+use quorate_wire::access::RequiredPermission;
 use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::{Call, Service};
+use quorate_wire::service::{AwsService, VerifiedCall};
 
-use crate::data_api::LiveDirectory;
+use crate::data_api::GatewayDataApiLookup;
 
 /// The services that the console may call: the gateway's, plus an SQL query service that the public API does not expose.
 pub(crate) fn with_query_service(
-    services: &[Arc<dyn Service>],
-    directory: LiveDirectory,
-) -> Vec<Arc<dyn Service>> {
+    services: &[Arc<dyn AwsService>],
+    directory: GatewayDataApiLookup,
+) -> Vec<Arc<dyn AwsService>> {
     let mut all = services.to_vec();
-    all.push(Arc::new(DataService::start(Box::new(AllDatabases(
-        directory,
-    )))));
+    all.push(Arc::new(DataService::start(Box::new(
+        ConsoleDatabaseLookup(directory),
+    ))));
     all
 }
 
-struct AllDatabases(LiveDirectory);
+struct ConsoleDatabaseLookup(GatewayDataApiLookup);
 
-impl AllDatabases {
-    fn find(&self, call: &Call, arn: &str) -> Result<Option<(Writer, Need)>, CatalogError> {
+impl ConsoleDatabaseLookup {
+    fn find(
+        &self,
+        call: &VerifiedCall,
+        arn: &str,
+    ) -> Result<Option<(WriterConnectionInfo, RequiredPermission)>, CatalogError> {
         let region = self.0.regions.iter().find(|it| *it.name() == call.region);
         let name = arn
             .strip_prefix(&format!("arn:aws:rds:{}:{}:", call.region, call.account))
@@ -58,7 +62,7 @@ impl AllDatabases {
                 .map(|it| {
                     (
                         it.record.endpoints.writer,
-                        Program::of_version(&it.record.settings.engine_version),
+                        EngineProgram::of_version(&it.record.settings.engine_version),
                         it.record.tags,
                     )
                 })
@@ -66,7 +70,7 @@ impl AllDatabases {
             _ => None,
         };
         Ok(found.map(|(endpoint, program, tags)| {
-            let writer = Writer {
+            let writer = WriterConnectionInfo {
                 address: endpoint.on(self.0.endpoint_address),
                 dialect: if program.traits().greets_first {
                     Dialect::Mysql
@@ -77,38 +81,46 @@ impl AllDatabases {
             };
             (
                 writer,
-                Need::new("quorate:RunQuery", arn)
+                RequiredPermission::new("quorate:RunQuery", arn)
                     .resource_tags(tags.into_iter().map(|tag| (tag.key, tag.value))),
             )
         }))
     }
 
-    fn database(&self, call: &Call, arn: &str) -> Result<(Writer, Need), Refusal> {
+    fn database(
+        &self,
+        call: &VerifiedCall,
+        arn: &str,
+    ) -> Result<(WriterConnectionInfo, RequiredPermission), DataApiError> {
         self.find(call, arn)
-            .map_err(|error| Refusal::Unavailable(error.to_string()))?
+            .map_err(|error| DataApiError::Unavailable(error.to_string()))?
             .ok_or_else(|| {
-                Refusal::BadRequest(format!("{arn:.200} is no database of this region."))
+                DataApiError::BadRequest(format!("{arn:.200} is no database of this region."))
             })
     }
 }
 
 #[async_trait]
-impl Directory for AllDatabases {
+impl ClusterLookup for ConsoleDatabaseLookup {
     fn is_for_console(&self) -> bool {
         true
     }
 
-    async fn writer(&self, call: &Call, arn: &str) -> Result<Writer, Refusal> {
+    async fn writer(
+        &self,
+        call: &VerifiedCall,
+        arn: &str,
+    ) -> Result<WriterConnectionInfo, DataApiError> {
         Ok(self.database(call, arn)?.0)
     }
 
     async fn needs(
         &self,
-        call: &Call,
+        call: &VerifiedCall,
         _action: String,
         arn: &str,
         secret: &str,
-    ) -> Result<Vec<Need>, FrontDoorError> {
+    ) -> Result<Vec<RequiredPermission>, FrontDoorError> {
         let mut needs = vec![self.database(call, arn)?.1];
         if !secret.is_empty() {
             needs.extend(self.0.secret_needs(call, secret).await?);
@@ -116,7 +128,7 @@ impl Directory for AllDatabases {
         Ok(needs)
     }
 
-    async fn secret(&self, call: &Call, arn: &str) -> Result<String, Refusal> {
+    async fn secret(&self, call: &VerifiedCall, arn: &str) -> Result<String, DataApiError> {
         self.0.secret(call, arn).await
     }
 }

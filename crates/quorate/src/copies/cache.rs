@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, bail, ensure};
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{Stored, Txn};
-use quorate_disposal::Owner;
+use quorate_control::{StoredRecord, Txn};
+use quorate_disposal::CopyOwner;
 use quorate_elasticache::agent::{
-    COPY_METHOD, CacheCopy, REPLICA_METHOD, RETIRED_SNAPSHOT_METHOD, ReplicaRequest, member_folder,
+    COPY_METHOD, DataCopyState, PrimaryToReplicaRequest, REPLICA_METHOD, RETIRED_SNAPSHOT_METHOD,
+    member_folder,
 };
 use quorate_elasticache::events::add_event;
 use quorate_elasticache::model::{Cache, CacheKind, MemberNumber, Shard, ShardNumber};
@@ -19,11 +20,11 @@ use super::rows::{CopyRow, RestoreCall, ScrubRow};
 
 pub(super) struct CacheCopies {
     nodes: RegionNodes,
-    stored: Stored<Cache>,
+    stored: StoredRecord<Cache>,
 }
 
 /// The members that were described, by their shard and number.
-type Described = BTreeMap<(ShardNumber, MemberNumber), CacheCopy>;
+type DescribedMembers = BTreeMap<(ShardNumber, MemberNumber), DataCopyState>;
 
 impl CacheCopies {
     pub(super) fn all(nodes: &RegionNodes) -> anyhow::Result<Vec<CacheCopies>> {
@@ -40,8 +41,8 @@ impl CacheCopies {
         &self.stored.id
     }
 
-    pub(super) fn owner(&self) -> Owner {
-        Owner::Cache(self.stored.record.resource_id.clone())
+    pub(super) fn owner(&self) -> CopyOwner {
+        CopyOwner::Cache(self.stored.record.resource_id.clone())
     }
 
     fn shards(&self) -> &BTreeMap<ShardNumber, Shard> {
@@ -73,7 +74,7 @@ impl CacheCopies {
         Ok(members)
     }
 
-    async fn describe(&self, node: &NodeId, scrubs: bool) -> anyhow::Result<Vec<CacheCopy>> {
+    async fn describe(&self, node: &NodeId, scrubs: bool) -> anyhow::Result<Vec<DataCopyState>> {
         let (question, within) = (
             (&self.stored.record.resource_id, scrubs),
             if scrubs { READ_WAIT } else { ANSWER_WAIT },
@@ -82,8 +83,8 @@ impl CacheCopies {
     }
 
     /// The members on the nodes that answer.
-    async fn describe_all(&self) -> Described {
-        let mut all = Described::new();
+    async fn describe_all(&self) -> DescribedMembers {
+        let mut all = DescribedMembers::new();
         for node in self.hosts() {
             let copies = self.describe(node, false).await.into_iter().flatten();
             all.extend(copies.map(|copy| ((copy.shard, copy.member), copy)));
@@ -91,7 +92,11 @@ impl CacheCopies {
         all
     }
 
-    fn primary_of<'a>(&self, all: &'a Described, shard: ShardNumber) -> Option<&'a CacheCopy> {
+    fn primary_of<'a>(
+        &self,
+        all: &'a DescribedMembers,
+        shard: ShardNumber,
+    ) -> Option<&'a DataCopyState> {
         all.get(&(shard, self.shards().get(&shard)?.primary?))
             .filter(|it| it.leads)
     }
@@ -262,7 +267,7 @@ impl CacheCopies {
                     .call(
                         node,
                         REPLICA_METHOD,
-                        &(folder, ReplicaRequest::Succeed),
+                        &(folder, PrimaryToReplicaRequest::Succeed),
                         ANSWER_WAIT,
                     )
                     .await?;

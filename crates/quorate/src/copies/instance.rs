@@ -6,14 +6,16 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{Draft, Stored};
-use quorate_disposal::Owner;
+use quorate_control::{CatalogDraft, StoredRecord};
+use quorate_disposal::CopyOwner;
 use quorate_engines::WalPosition;
 use quorate_rds::events::ResourceOwner;
 use quorate_rds::model::{
-    Desired, Instance, Role, Snapshot, Topology, id_of_cluster, reported_name,
+    DesiredState, Instance, InstanceTopology, Snapshot, TopologyRole, id_of_cluster, reported_name,
 };
-use quorate_rds_agent::{COPY_METHOD, CopyOrder, CopyState, RETIRED_SNAPSHOT_METHOD, ScrubRecord};
+use quorate_rds_agent::{
+    COPY_METHOD, DataCopyCommand, DataCopyState, RETIRED_SNAPSHOT_METHOD, ScrubRecord,
+};
 
 use super::nodes::{READ_WAIT, RegionNodes};
 use super::rows::{CopyRow, RestoreCall, ScrubRow};
@@ -24,7 +26,7 @@ const POLL_EVERY: Duration = Duration::from_millis(200);
 
 pub(super) struct InstanceCopies {
     nodes: RegionNodes,
-    stored: Stored<Instance>,
+    stored: StoredRecord<Instance>,
 }
 
 impl InstanceCopies {
@@ -46,15 +48,15 @@ impl InstanceCopies {
         self.name() != self.stored.id
     }
 
-    pub(super) fn owner(&self) -> Owner {
-        Owner::Instance(self.stored.record.resource_id.clone())
+    pub(super) fn owner(&self) -> CopyOwner {
+        CopyOwner::Instance(self.stored.record.resource_id.clone())
     }
 
-    fn topology(&self) -> &Topology {
+    fn topology(&self) -> &InstanceTopology {
         &self.stored.record.topology
     }
 
-    fn role_of(&self, node: &NodeId) -> anyhow::Result<Role> {
+    fn role_of(&self, node: &NodeId) -> anyhow::Result<TopologyRole> {
         let role = self.topology().role_of(node);
         role.with_context(|| format!("{} has no copy on {node}", self.name()))
     }
@@ -65,9 +67,9 @@ impl InstanceCopies {
     }
 
     /// Gives a node an order for its copy, and returns the copy's state.
-    async fn order(&self, node: &NodeId, order: CopyOrder) -> anyhow::Result<CopyState> {
+    async fn order(&self, node: &NodeId, order: DataCopyCommand) -> anyhow::Result<DataCopyState> {
         let question = (&self.stored.record.resource_id, order);
-        let within = if order == CopyOrder::Rebuild {
+        let within = if order == DataCopyCommand::Rebuild {
             READ_WAIT
         } else {
             ANSWER_WAIT
@@ -79,11 +81,11 @@ impl InstanceCopies {
         let mut rows = Vec::new();
         for node in self.topology().members.keys() {
             let role = match self.topology().role_of(node) {
-                Some(Role::Primary) if self.stored.record.source.is_some() => "replica",
-                Some(Role::Primary) => "primary",
+                Some(TopologyRole::Primary) if self.stored.record.source.is_some() => "replica",
+                Some(TopologyRole::Primary) => "primary",
                 _ => "standby",
             };
-            let state = self.order(node, CopyOrder::Describe).await;
+            let state = self.order(node, DataCopyCommand::Describe).await;
             let known = state.as_ref().ok();
             let position = known
                 .and_then(|it| it.position)
@@ -117,7 +119,7 @@ impl InstanceCopies {
             .filter(|_| self.topology().is_serving())
         {
             let state = self
-                .order(node, CopyOrder::Describe)
+                .order(node, DataCopyCommand::Describe)
                 .await
                 .ok()
                 .filter(|it| it.runs);
@@ -133,7 +135,7 @@ impl InstanceCopies {
         let topology = self.topology();
         // A follower can write its pages only up to a checkpoint of its primary.
         for node in topology.primary.iter().chain(topology.followers()) {
-            if let Err(error) = self.order(node, CopyOrder::PrepareScrub).await {
+            if let Err(error) = self.order(node, DataCopyCommand::PrepareScrub).await {
                 tracing::debug!(%error, "the scrub reports a copy that does not answer");
             }
         }
@@ -146,16 +148,16 @@ impl InstanceCopies {
     }
 
     async fn scrub_on(&self, node: &NodeId) -> anyhow::Result<ScrubRecord> {
-        let ordered_at = self.order(node, CopyOrder::Describe).await?.now;
-        let mut order = CopyOrder::Scrub;
+        let ordered_at = self.order(node, DataCopyCommand::Describe).await?.now;
+        let mut order = DataCopyCommand::Scrub;
         loop {
             let state = self.order(node, order).await?;
             match state.scrub {
                 Some(scrub) if scrub.began_at >= ordered_at => return Ok(scrub),
                 _ if !state.runs => bail!("its engine does not run"),
                 // A scrub that had begun before the order has just ended.
-                _ if !state.is_scrub_wanted => order = CopyOrder::Scrub,
-                _ => order = CopyOrder::Describe,
+                _ if !state.is_scrub_wanted => order = DataCopyCommand::Scrub,
+                _ => order = DataCopyCommand::Describe,
             }
             tokio::time::sleep(POLL_EVERY).await;
         }
@@ -182,10 +184,10 @@ impl InstanceCopies {
     pub(super) async fn rebuild(&self, node: &NodeId) -> anyhow::Result<()> {
         let is_replica = self.stored.record.source.is_some();
         ensure!(
-            self.role_of(node)? == Role::Standby || is_replica,
+            self.role_of(node)? == TopologyRole::Standby || is_replica,
             "{node} has the primary, which the others are rebuilt from. Fail over first"
         );
-        self.order(node, CopyOrder::Rebuild).await.map(drop)
+        self.order(node, DataCopyCommand::Rebuild).await.map(drop)
     }
 
     pub(super) async fn continue_from(
@@ -200,10 +202,10 @@ impl InstanceCopies {
             "{name} is a read replica: promote it instead"
         );
         ensure!(
-            record.desired == Desired::Running,
+            record.desired == DesiredState::Running,
             "{name} is stopped or being deleted"
         );
-        let chosen = self.order(node, CopyOrder::Describe).await?;
+        let chosen = self.order(node, DataCopyCommand::Describe).await?;
         ensure!(chosen.holds_data, "{node} has no whole copy of {name}");
         let unit = if self.counts_bytes() {
             "bytes of log"
@@ -212,9 +214,9 @@ impl InstanceCopies {
         };
         let mut sentences = Vec::new();
         for other in record.topology.members.keys() {
-            let state = self.order(other, CopyOrder::Describe).await;
+            let state = self.order(other, DataCopyCommand::Describe).await;
             let is_primary = record.topology.primary.as_ref() == Some(other);
-            let is_well = |it: &CopyState| {
+            let is_well = |it: &DataCopyState| {
                 it.runs
                     && (other == node
                         || it.scrub.as_ref().is_none_or(|it| it.report.bad.is_empty()))
@@ -253,8 +255,8 @@ impl InstanceCopies {
 
     async fn commit_choice(&self, node: &NodeId) -> anyhow::Result<()> {
         let catalog = self.nodes.catalog();
-        let before = Draft::of(catalog.current_view().await?);
-        let is_as_shown = |now: &Stored<Instance>| {
+        let before = CatalogDraft::of(catalog.current_view().await?);
+        let is_as_shown = |now: &StoredRecord<Instance>| {
             now.id == self.stored.id && now.record.topology.epoch == self.topology().epoch
         };
         let stored = before.list()?.into_iter().find(is_as_shown);
@@ -264,7 +266,7 @@ impl InstanceCopies {
             region: self.nodes.region.name().clone(),
             account: self.nodes.account.clone(),
         };
-        quorate_rds::older_copies::continue_from(&mut after, &owner, &stored, node)?;
+        quorate_rds::disk_rollback::continue_from(&mut after, &owner, &stored, node)?;
         Ok(catalog
             .commit(after.changes_since(&before))
             .await
@@ -346,7 +348,7 @@ fn scrub_row(node: &NodeId, scrub: anyhow::Result<ScrubRecord>) -> ScrubRow {
     row
 }
 
-fn health_of(topology: &Topology, node: &NodeId, state: &CopyState) -> String {
+fn health_of(topology: &InstanceTopology, node: &NodeId, state: &DataCopyState) -> String {
     if let Some(bad) = state
         .scrub
         .as_ref()
@@ -362,7 +364,7 @@ fn health_of(topology: &Topology, node: &NodeId, state: &CopyState) -> String {
         "damaged, or behind what it had acknowledged"
     } else if !state.runs {
         "not running"
-    } else if topology.role_of(node) == Some(Role::Primary) {
+    } else if topology.role_of(node) == Some(TopologyRole::Primary) {
         "running"
     } else if topology.is_promotable(node) {
         "in sync"

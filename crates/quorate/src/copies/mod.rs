@@ -3,10 +3,10 @@
 mod cache;
 mod instance;
 mod nodes;
+mod quorum_stores;
 mod resource;
 mod rows;
-mod stored;
 
 pub(crate) use nodes::RegionNodes;
-pub(crate) use resource::{Resource, evidence_for};
+pub(crate) use resource::{ReplicatedResource, evidence_for};
 pub(crate) use rows::{CopyRow, ScrubRow};

@@ -8,8 +8,8 @@ use serde::de::DeserializeOwned;
 
 use quorate_base::{AccountId, NodeId};
 use quorate_control::{Catalog, NodeRecord};
-use quorate_installation::reach::GatewayRegion;
-use quorate_region::transport::CallError;
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_region::transport::RpcError;
 
 /// For a question that a node answers from what it knows.
 pub(super) const ANSWER_WAIT: Duration = Duration::from_secs(10);
@@ -61,7 +61,7 @@ impl RegionNodes {
             .call(node, address, method, question, within)
             .await;
         answer.map_err(|error| match error {
-            CallError::Unreachable { .. } | CallError::NoAnswer { .. } => {
+            RpcError::Unreachable { .. } | RpcError::NoAnswer { .. } => {
                 anyhow!("the node {node} does not answer")
             }
             other => other.into(),

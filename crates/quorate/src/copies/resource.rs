@@ -3,35 +3,38 @@
 use anyhow::{Context, bail, ensure};
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_disposal::{Evidence, Owner, RetiredCopy};
+use quorate_disposal::{CopyOwner, DeletionEvidence, RetiredCopy};
 use quorate_recovery::SCRUB_METHOD;
 
 use super::cache::CacheCopies;
 use super::instance::InstanceCopies;
 use super::nodes::{ANSWER_WAIT, READ_WAIT, RegionNodes};
+use super::quorum_stores::{QuorumCopies, refilled_store};
 use super::rows::{CopyRow, RestoreCall, ScrubRow};
-use super::stored::{StoredCopies, refilled_store};
-use crate::store_scrub::{NodeCopies, STORE_METHOD, StoreOrder};
+use crate::store_scrub::{NodeCopies, STORE_METHOD, StoreCommand};
 
 /// The longest name that every service takes.
 const NAME_CHARS_MAX: usize = 40;
 
 /// A resource with copies.
-pub(crate) struct Resource {
+pub(crate) struct ReplicatedResource {
     nodes: RegionNodes,
     name: String,
-    copies: Copies,
+    copies: ResourceCopies,
 }
 
-enum Copies {
+enum ResourceCopies {
     Instance(Box<InstanceCopies>),
     Cache(Box<CacheCopies>),
-    Stored(Box<StoredCopies>),
+    Stored(Box<QuorumCopies>),
 }
 
-impl Resource {
+impl ReplicatedResource {
     /// Takes `NAME`, or `KIND/NAME` where resources of several kinds share it.
-    pub(crate) async fn find(regions: &[RegionNodes], wanted: &str) -> anyhow::Result<Resource> {
+    pub(crate) async fn find(
+        regions: &[RegionNodes],
+        wanted: &str,
+    ) -> anyhow::Result<ReplicatedResource> {
         let (kind, name) = wanted.split_once('/').unwrap_or(("", wanted));
         let mut found = Vec::new();
         for nodes in regions {
@@ -39,18 +42,19 @@ impl Resource {
             let instances = InstanceCopies::all(nodes)?
                 .into_iter()
                 .filter(|it| it.name() == lower);
-            let mut all = Vec::from_iter(instances.map(|it| Copies::Instance(Box::new(it))));
+            let mut all =
+                Vec::from_iter(instances.map(|it| ResourceCopies::Instance(Box::new(it))));
             all.extend(
-                StoredCopies::all_named(nodes, name)
+                QuorumCopies::all_named(nodes, name)
                     .await?
                     .into_iter()
-                    .map(|it| Copies::Stored(Box::new(it))),
+                    .map(|it| ResourceCopies::Stored(Box::new(it))),
             );
             let caches = CacheCopies::all(nodes)?
                 .into_iter()
                 .filter(|it| it.name() == lower);
-            all.extend(caches.map(|it| Copies::Cache(Box::new(it))));
-            found.extend(all.into_iter().map(|copies| Resource {
+            all.extend(caches.map(|it| ResourceCopies::Cache(Box::new(it))));
+            found.extend(all.into_iter().map(|copies| ReplicatedResource {
                 nodes: nodes.clone(),
                 name: name.to_owned(),
                 copies,
@@ -75,26 +79,26 @@ impl Resource {
 
     fn kind(&self) -> &'static str {
         match &self.copies {
-            Copies::Instance(it) if it.is_cluster() => "cluster",
-            Copies::Instance(_) => "instance",
-            Copies::Cache(_) => "cache",
-            Copies::Stored(it) => it.kind,
+            ResourceCopies::Instance(it) if it.is_cluster() => "cluster",
+            ResourceCopies::Instance(_) => "instance",
+            ResourceCopies::Cache(_) => "cache",
+            ResourceCopies::Stored(it) => it.kind,
         }
     }
 
     /// The retired copies on the nodes that answer.
     async fn retired(&self) -> Vec<(&NodeId, RetiredCopy)> {
         let owner = match &self.copies {
-            Copies::Instance(it) => it.owner(),
-            Copies::Cache(it) => it.owner(),
-            Copies::Stored(it) => it.store.owner(),
+            ResourceCopies::Instance(it) => it.owner(),
+            ResourceCopies::Cache(it) => it.owner(),
+            ResourceCopies::Stored(it) => it.store.owner(),
         };
         let mut retired = Vec::new();
         for node in &self.nodes.alive {
             let answer = self.nodes.call::<_, NodeCopies>(
                 node,
                 STORE_METHOD,
-                &StoreOrder::Describe,
+                &StoreCommand::Describe,
                 ANSWER_WAIT,
             );
             let copies = answer.await.into_iter().flat_map(|it| it.retired);
@@ -110,9 +114,9 @@ impl Resource {
     /// All copies, the retired ones last.
     pub(crate) async fn rows(&self) -> anyhow::Result<Vec<CopyRow>> {
         let mut rows = match &self.copies {
-            Copies::Instance(it) => it.rows().await,
-            Copies::Cache(it) => it.rows().await?,
-            Copies::Stored(it) => it.rows().await,
+            ResourceCopies::Instance(it) => it.rows().await,
+            ResourceCopies::Cache(it) => it.rows().await?,
+            ResourceCopies::Stored(it) => it.rows().await,
         };
         rows.extend(
             self.retired()
@@ -126,9 +130,9 @@ impl Resource {
     /// Has all copies verified, and then the backups.
     pub(crate) async fn scrub(&self) -> Vec<ScrubRow> {
         let (mut rows, kind, names) = match &self.copies {
-            Copies::Instance(it) => (it.scrub().await, "instance", it.names_of_backups()),
-            Copies::Cache(it) => (it.scrub().await, "cache", vec![it.name().to_owned()]),
-            Copies::Stored(it) => (it.scrub().await, it.kind, it.names_of_backups()),
+            ResourceCopies::Instance(it) => (it.scrub().await, "instance", it.names_of_backups()),
+            ResourceCopies::Cache(it) => (it.scrub().await, "cache", vec![it.name().to_owned()]),
+            ResourceCopies::Stored(it) => (it.scrub().await, it.kind, it.names_of_backups()),
         };
         for (node, name) in self.nodes.alive.first().into_iter().cycle().zip(names) {
             let findings = self
@@ -143,9 +147,9 @@ impl Resource {
     /// Has a node's copy replaced by a fresh one. Returns a sentence for the operator.
     pub(crate) async fn rebuild(&self, node: &NodeId) -> anyhow::Result<String> {
         match &self.copies {
-            Copies::Instance(it) => it.rebuild(node).await?,
-            Copies::Cache(it) => it.rebuild(node).await?,
-            Copies::Stored(it) => return it.rebuild(node).await,
+            ResourceCopies::Instance(it) => it.rebuild(node).await?,
+            ResourceCopies::Cache(it) => it.rebuild(node).await?,
+            ResourceCopies::Stored(it) => return it.rebuild(node).await,
         }
         Ok(format!(
             "The copy on {node} is rebuilt. The old one stays for a day. `quorate wait` returns when the new one is in sync."
@@ -159,9 +163,9 @@ impl Resource {
         accepts_loss: bool,
     ) -> anyhow::Result<Vec<String>> {
         let mut sentences = match &self.copies {
-            Copies::Instance(it) => it.continue_from(node, accepts_loss).await?,
-            Copies::Cache(it) => it.continue_from(node, accepts_loss).await?,
-            Copies::Stored(_) => bail!(
+            ResourceCopies::Instance(it) => it.continue_from(node, accepts_loss).await?,
+            ResourceCopies::Cache(it) => it.continue_from(node, accepts_loss).await?,
+            ResourceCopies::Stored(_) => bail!(
                 "the copies of {} share their stores with other resources, and go on from one zone together. Stop the region, and run \
                  `quorate region survive --zone {}`: it shows what would be lost",
                 self.name,
@@ -202,9 +206,9 @@ impl Resource {
             )
         })?;
         match &self.copies {
-            Copies::Instance(it) => it.snapshot_retired(node, UnixMillis(id), name).await,
-            Copies::Cache(it) => it.snapshot_retired(node, UnixMillis(id), name).await,
-            Copies::Stored(_) => bail!(
+            ResourceCopies::Instance(it) => it.snapshot_retired(node, UnixMillis(id), name).await,
+            ResourceCopies::Cache(it) => it.snapshot_retired(node, UnixMillis(id), name).await,
+            ResourceCopies::Stored(_) => bail!(
                 "that is a node's whole store, which cannot be opened beside its successor. Restore a backup instead"
             ),
         }
@@ -216,23 +220,23 @@ pub(crate) async fn evidence_for(
     nodes: &RegionNodes,
     node: &NodeId,
     copy: &RetiredCopy,
-) -> anyhow::Result<Option<Evidence>> {
+) -> anyhow::Result<Option<DeletionEvidence>> {
     let read_at = match &copy.owner {
-        Owner::Instance(_) => match InstanceCopies::all(nodes)?
+        CopyOwner::Instance(_) => match InstanceCopies::all(nodes)?
             .iter()
             .find(|it| it.owner() == copy.owner)
         {
             Some(instance) => instance.last_intact().await,
-            None => return Ok(Some(Evidence::ResourceGone)),
+            None => return Ok(Some(DeletionEvidence::ResourceGone)),
         },
-        Owner::Cache(_) => match CacheCopies::all(nodes)?
+        CopyOwner::Cache(_) => match CacheCopies::all(nodes)?
             .iter()
             .find(|it| it.owner() == copy.owner)
         {
             Some(cache) => cache.last_intact().await,
-            None => return Ok(Some(Evidence::ResourceGone)),
+            None => return Ok(Some(DeletionEvidence::ResourceGone)),
         },
-        Owner::Store(_) => refilled_store(nodes, node, &copy.owner).await?,
+        CopyOwner::Store(_) => refilled_store(nodes, node, &copy.owner).await?,
     };
-    Ok(read_at.map(Evidence::SuccessorRead))
+    Ok(read_at.map(DeletionEvidence::SuccessorRead))
 }

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_disposal::RetiredCopy;
-use quorate_recovery::ArchiveFindings;
+use quorate_recovery::ArchiveScrubResult;
 
 /// One copy of a resource.
 #[derive(Serialize)]
@@ -76,7 +76,7 @@ impl ScrubRow {
     }
 
     /// None for a resource without backups.
-    pub(super) fn of_archive(findings: anyhow::Result<ArchiveFindings>) -> Option<ScrubRow> {
+    pub(super) fn of_archive(findings: anyhow::Result<ArchiveScrubResult>) -> Option<ScrubRow> {
         let findings = match findings {
             Ok(findings) => findings,
             Err(error) => return Some(ScrubRow::of(&"archive", Err(error))),

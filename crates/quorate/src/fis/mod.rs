@@ -1,10 +1,10 @@
 //! Support for AWS FIS beyond the APIs: lasting faults, and observations of a region's internal state (`docs/design/services.md`).
 
-mod cuts;
+mod fault_injector;
+mod link_cuts;
+mod observations;
 mod outage;
-mod power_switch;
-mod sights;
-mod world;
+mod outage_executor;
 
-pub(crate) use power_switch::follow_outages;
-pub(crate) use world::fis_service;
+pub(crate) use fault_injector::fis_service;
+pub(crate) use outage_executor::follow_outages;

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, ZoneName};
-use quorate_control::{Record, Session, Txn};
+use quorate_control::{NodeSession, Record, Txn};
 use quorate_elasticache::model::Cache;
-use quorate_fis::{FaultError, Hold};
+use quorate_fis::{FaultClaim, FaultError};
 
-use crate::fis::world::RegionClients;
+use crate::fis::fault_injector::RegionClients;
 
 /// The timeout and polling interval for nodes to confirm that a simulated power outage has begun or ended.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(15);
@@ -17,7 +17,7 @@ const ASK_EVERY: Duration = Duration::from_millis(30);
 
 /// A simulated power outage of one replication group in one zone. Id in the catalog: that of the FIS fault.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Outage {
+pub(super) struct CachePowerOutage {
     pub(super) group: String,
     /// The group's resource id, which prefixes the folder names of its members.
     pub(super) resource_id: String,
@@ -25,7 +25,7 @@ pub(super) struct Outage {
     pub(super) duration_ms: u64,
 }
 
-impl Record for Outage {
+impl Record for CachePowerOutage {
     const TABLE: &'static str = "fis/outage";
     const VERSION: u32 = 1;
 }
@@ -38,14 +38,14 @@ pub(super) fn report_key(id: &str) -> String {
 /// Begins a simulated power outage of a cache in one zone. Returns once each live node of the zone has frozen the cache's engines.
 pub(super) async fn begin(
     reach: &RegionClients,
-    hold: &Hold,
+    hold: &FaultClaim,
     group: &str,
     zone: &ZoneName,
 ) -> Result<(), FaultError> {
     let catalog = reach.remote.catalog();
     let cache = catalog.read::<Cache>(group).await?;
     let cache = cache.ok_or_else(|| FaultError(String::from("It does not exist any more.")))?;
-    let outage = Outage {
+    let outage = CachePowerOutage {
         group: group.to_owned(),
         resource_id: cache.record.resource_id,
         zone: zone.clone(),
@@ -53,7 +53,7 @@ pub(super) async fn begin(
     };
     catalog.commit(Txn::new().put(&hold.id, &outage)).await?;
     let key = report_key(&hold.id);
-    let is_late = |s: &Session| s.node.zone() == *zone && !s.observed.contains_key(&key);
+    let is_late = |s: &NodeSession| s.node.zone() == *zone && !s.observed.contains_key(&key);
     late_node(reach, is_late).await?.map_or(Ok(()), |node| {
         Err(FaultError(format!(
             "The node {node} did not cut the power. It may run an older release."
@@ -63,7 +63,7 @@ pub(super) async fn begin(
 
 /// Ends a simulated power outage. Returns once no live node keeps the engines frozen.
 pub(super) async fn end(reach: &RegionClients, id: &str) -> Result<(), FaultError> {
-    let txn = Txn::new().discard::<Outage>(id);
+    let txn = Txn::new().discard::<CachePowerOutage>(id);
     reach.remote.catalog().commit(txn).await?;
     let key = report_key(id);
     let late = late_node(reach, |session| session.observed.contains_key(&key)).await?;
@@ -77,7 +77,7 @@ pub(super) async fn end(reach: &RegionClients, id: &str) -> Result<(), FaultErro
 /// Waits until all live nodes have confirmed a simulated outage's start or end. Returns a node that has not done so by the timeout.
 async fn late_node(
     reach: &RegionClients,
-    is_late: impl Fn(&Session) -> bool,
+    is_late: impl Fn(&NodeSession) -> bool,
 ) -> Result<Option<NodeId>, FaultError> {
     let began = Instant::now();
     loop {

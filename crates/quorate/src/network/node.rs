@@ -12,12 +12,12 @@ use quorate_control::{Lease, View};
 use quorate_firewall::{Firewall, PortRule, PortRules};
 use quorate_floating::{AddressDriver, AddressDriverConfig};
 use quorate_installation::network::EXPOSING_SERVICES;
-use quorate_network::{Admission, FIREWALL_WARNING, REFUSALS_KEY};
-use quorate_region::transport::Router;
+use quorate_network::{FIREWALL_WARNING, REFUSALS_KEY, RegionRestrictions};
+use quorate_region::transport::RpcRouter;
 
 use super::keep_registered;
 use crate::agents::AgentParts;
-use crate::threads::Threads;
+use crate::threads::ThreadPool;
 
 /// The interval at which refusals are counted, and a failed change is tried again.
 const COUNT_EVERY: Duration = Duration::from_secs(2);
@@ -26,7 +26,7 @@ const COUNT_EVERY: Duration = Duration::from_secs(2);
 pub(crate) fn spawn_network(
     parts: &AgentParts<'_>,
     (is_alone, stopping): (&CancellationToken, &CancellationToken),
-    router: &mut Router,
+    router: &mut RpcRouter,
     tasks: &mut JoinSet<()>,
 ) -> io::Result<()> {
     let (own, config) = (parts.own, parts.config.clone());
@@ -53,7 +53,7 @@ pub(crate) fn spawn_network(
             stopping: stopping.clone(),
         };
         driving = Some((
-            Threads::start_awaited("addresses")?,
+            ThreadPool::start_awaited("addresses")?,
             AddressDriver::new(driver, router),
         ));
     }
@@ -74,14 +74,14 @@ pub(crate) fn spawn_network(
 
 /// Has the kernel admit only the sources of their security groups to the engines at `address`, until the future is dropped.
 async fn filter_engines(view: View, address: IpAddr, lease: Lease) {
-    let mut changes = view.watch(&Admission::keys(EXPOSING_SERVICES));
+    let mut changes = view.watch(&RegionRestrictions::keys(EXPOSING_SERVICES));
     let mut recent = lease.recent_ports().watch();
     let mut firewall = Firewall::default();
     let mut rules = PortRules::new();
     loop {
         changes.mark_unchanged();
         let ports = recent.borrow_and_update().clone();
-        match Admission::read(&view, EXPOSING_SERVICES) {
+        match RegionRestrictions::read(&view, EXPOSING_SERVICES) {
             Ok(admission) => {
                 let restricted = admission.servers_at(address, ports).into_iter();
                 rules = restricted

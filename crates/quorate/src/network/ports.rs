@@ -9,11 +9,11 @@ use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 
 use quorate_base::RegionName;
-use quorate_control::{EndpointAddress, EndpointPorts};
+use quorate_control::{EndpointAddress, EndpointAllocator};
 use quorate_floating::find_occupied;
 use quorate_gateway::relay::Relay;
-use quorate_installation::reach::GatewayRegion;
-use quorate_network::{Allocator, RegionHosts};
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_network::{AddressAllocator, RegionHosts};
 
 /// The addresses that are probed together. Most requests need no more, and switches limit the rate of ARP.
 const PROBED_AT_ONCE: usize = 4;
@@ -44,13 +44,13 @@ impl RegionPorts {
     }
 
     /// The pool and its use, with this gateway's reservations. None if the region has no pool.
-    fn allocator(&self) -> Option<Allocator> {
+    fn allocator(&self) -> Option<AddressAllocator> {
         // Read the reservations first: one ends only when the catalog has its endpoint.
         let reserved = self.relay.reservations();
-        let read = Allocator::read(self.region.remote.catalog().view());
+        let read = AddressAllocator::read(self.region.remote.catalog().view());
         let read = read
             .inspect_err(|error| tracing::error!(%error, "the floating addresses cannot be read"));
-        let mut allocator = read.ok().filter(Allocator::has_pool)?;
+        let mut allocator = read.ok().filter(AddressAllocator::has_pool)?;
         reserved.into_iter().for_each(|at| allocator.take(at));
         Some(allocator)
     }
@@ -63,7 +63,7 @@ impl RegionPorts {
     /// Reserves `port` at `host`, or else a port of the range there.
     fn reserve_at(
         &self,
-        allocator: &Allocator,
+        allocator: &AddressAllocator,
         host: IpAddr,
         port: u16,
     ) -> Option<EndpointAddress> {
@@ -113,7 +113,7 @@ impl RegionPorts {
     }
 }
 
-impl EndpointPorts for RegionPorts {
+impl EndpointAllocator for RegionPorts {
     fn reserve(&self, wanted: EndpointAddress) -> Option<EndpointAddress> {
         let floating = wanted
             .host

@@ -14,13 +14,13 @@ use tokio::process::{Child, Command};
 use tokio::sync::Mutex;
 
 use quorate_base::{Backoff, NodeId, UnixMillis, ZoneName};
-use quorate_installation::control::ZoneRow;
-use quorate_installation::layout::Layout;
+use quorate_installation::control_socket::ZoneRow;
+use quorate_installation::layout::DataFolder;
 use quorate_installation::processes::{
-    discard_family, engines_below, family, is_stopped, kill_family, mounts_below, runs,
-    signal_family, wait_gone,
+    discard_tree, engines_below, is_stopped, kill_tree, mounts_below, process_tree, runs,
+    signal_tree, wait_gone,
 };
-use quorate_volume_fs::fuse::take_away_below;
+use quorate_volume_fs::fuse::force_unmount_below;
 
 use crate::shutdown::STOP_ENGINES;
 
@@ -40,7 +40,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The restart backoff of a node that exited unexpectedly.
 #[derive(Debug, Clone, Copy, Default)]
-struct Restart {
+struct RestartBackoff {
     /// When the node was last restarted.
     started: Option<Instant>,
     /// The restarts since the node last ran for a while.
@@ -49,7 +49,7 @@ struct Restart {
     due: Option<Instant>,
 }
 
-impl Restart {
+impl RestartBackoff {
     /// The pause before the next start: doubled each time, unless the node has run for a while since the last.
     fn pause_after_run(&mut self, now: Instant) -> Duration {
         let ran_well = self
@@ -61,26 +61,26 @@ impl Restart {
 }
 
 /// Selects the nodes that a zone command applies to.
-pub(crate) enum Nodes {
+pub(crate) enum NodeSelector {
     All,
     Zone(ZoneName),
     One(NodeId),
 }
 
-impl Nodes {
+impl NodeSelector {
     pub(crate) fn has(&self, node: &NodeId) -> bool {
         match self {
-            Nodes::All => true,
-            Nodes::Zone(zone) => node.zone() == *zone,
-            Nodes::One(one) => node == one,
+            NodeSelector::All => true,
+            NodeSelector::Zone(zone) => node.zone() == *zone,
+            NodeSelector::One(one) => node == one,
         }
     }
 }
 
 /// Starts, signals and stops nodes. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Children {
-    layout: Layout,
+pub(crate) struct NodeSupervisor {
+    layout: DataFolder,
     config: Option<PathBuf>,
     /// Additional command-line options that every node process is started with.
     options: Vec<String>,
@@ -89,15 +89,15 @@ pub(crate) struct Children {
     struck: Arc<std::sync::Mutex<BTreeMap<NodeId, UnixMillis>>>,
 }
 
-impl Children {
+impl NodeSupervisor {
     pub(crate) fn new(
-        layout: Layout,
+        layout: DataFolder,
         config: Option<PathBuf>,
         options: Vec<String>,
         nodes: Vec<NodeId>,
-    ) -> Children {
+    ) -> NodeSupervisor {
         let nodes = nodes.into_iter().map(|node| (node, None)).collect();
-        Children {
+        NodeSupervisor {
             layout,
             config,
             options,
@@ -160,7 +160,7 @@ impl Children {
 
     /// Restarts nodes that exit unexpectedly, until the future is dropped. A killed node stays down, to simulate a zone failure.
     pub(crate) async fn watch(self) {
-        let mut restarts: BTreeMap<NodeId, Restart> = BTreeMap::new();
+        let mut restarts: BTreeMap<NodeId, RestartBackoff> = BTreeMap::new();
         loop {
             tokio::time::sleep(WATCH_EVERY).await;
             let mut nodes = self.nodes.lock().await;
@@ -184,7 +184,7 @@ impl Children {
                 if now < due {
                     continue;
                 }
-                *restart = Restart {
+                *restart = RestartBackoff {
                     due: None,
                     started: Some(now),
                     ..*restart
@@ -225,16 +225,16 @@ impl Children {
     }
 
     /// SIGKILL to nodes and all their engines at once.
-    pub(crate) async fn kill(&self, which: &Nodes) -> anyhow::Result<()> {
-        self.kill_with(which, kill_family).await
+    pub(crate) async fn kill(&self, which: &NodeSelector) -> anyhow::Result<()> {
+        self.kill_with(which, kill_tree).await
     }
 
     /// Ends all nodes at once, because their data is about to be removed.
     pub(crate) async fn discard_all(&self) -> anyhow::Result<()> {
-        self.kill_with(&Nodes::All, discard_family).await
+        self.kill_with(&NodeSelector::All, discard_tree).await
     }
 
-    async fn kill_with(&self, which: &Nodes, kill: fn(i32) -> bool) -> anyhow::Result<()> {
+    async fn kill_with(&self, which: &NodeSelector, kill: fn(i32) -> bool) -> anyhow::Result<()> {
         let mut nodes = self.nodes.lock().await;
         // Kill the nodes concurrently, or the region would treat the later ones as survivors.
         let mut killing = Vec::new();
@@ -263,13 +263,13 @@ impl Children {
 
     /// Unmounts a node's mounts whose processes were killed: they would keep the data folder from being removed.
     fn remove_dead_mounts(&self, node: &NodeId) {
-        if let Err(error) = take_away_below(&self.layout.node(node)) {
+        if let Err(error) = force_unmount_below(&self.layout.node(node)) {
             tracing::warn!(%node, %error, "dead mounts cannot be removed");
         }
     }
 
     /// Starts those of the nodes that are down.
-    pub(crate) async fn start(&self, which: &Nodes) -> anyhow::Result<()> {
+    pub(crate) async fn start(&self, which: &NodeSelector) -> anyhow::Result<()> {
         let mut nodes = self.nodes.lock().await;
         for (node, child) in chosen(&mut nodes, which)? {
             self.start_node(node, child).await?;
@@ -278,7 +278,7 @@ impl Children {
     }
 
     /// SIGSTOP or SIGCONT to nodes and all their engines.
-    pub(crate) async fn signal(&self, which: &Nodes, signal: Signal) -> anyhow::Result<()> {
+    pub(crate) async fn signal(&self, which: &NodeSelector, signal: Signal) -> anyhow::Result<()> {
         let mut nodes = self.nodes.lock().await;
         for (node, child) in chosen(&mut nodes, which)? {
             if let Some(pid) = pid(child) {
@@ -289,7 +289,7 @@ impl Children {
                 } else {
                     self.struck().remove(node);
                 }
-                tokio::task::spawn_blocking(move || signal_family(pid, signal)).await?;
+                tokio::task::spawn_blocking(move || signal_tree(pid, signal)).await?;
             }
         }
         Ok(())
@@ -302,7 +302,7 @@ impl Children {
         for (node, child) in nodes.iter_mut() {
             if let Some(pid) = pid(child) {
                 // A paused node could not receive the stop message.
-                signal_family(pid, Signal::SIGCONT);
+                signal_tree(pid, Signal::SIGCONT);
             }
             let pipe = child.as_mut().and_then(|child| child.stdin.as_mut());
             if let Some(pipe) = pipe
@@ -320,7 +320,7 @@ impl Children {
         let below: Vec<i32> = nodes
             .values_mut()
             .filter_map(pid)
-            .flat_map(family)
+            .flat_map(process_tree)
             .collect();
         for child in nodes.values_mut() {
             // Closing a node's standard input tells it to stop.
@@ -334,7 +334,7 @@ impl Children {
             {
                 tracing::warn!(%node, "a node did not stop in time and is killed");
                 if let Some(pid) = pid(slot) {
-                    kill_family(pid);
+                    kill_tree(pid);
                 }
             }
             *slot = None;
@@ -348,13 +348,13 @@ impl Children {
 
 fn chosen<'a>(
     nodes: &'a mut BTreeMap<NodeId, Option<Child>>,
-    which: &'a Nodes,
+    which: &'a NodeSelector,
 ) -> anyhow::Result<impl Iterator<Item = (&'a NodeId, &'a mut Option<Child>)>> {
     if !nodes.keys().any(|node| which.has(node)) {
         let zone = match which {
-            Nodes::All => bail!("there are no nodes"),
-            Nodes::Zone(zone) => zone,
-            Nodes::One(node) => {
+            NodeSelector::All => bail!("there are no nodes"),
+            NodeSelector::Zone(zone) => zone,
+            NodeSelector::One(node) => {
                 bail!("there is no node {node}: `quorate zone list` shows all nodes")
             }
         };
@@ -388,7 +388,7 @@ mod tests {
 
     #[test]
     fn pauses_double_while_a_node_keeps_ending_and_begin_anew_after_a_good_run() {
-        let mut restart = Restart::default();
+        let mut restart = RestartBackoff::default();
         let mut now = Instant::now();
         let mut pauses = Vec::new();
         for _ in 0..7 {

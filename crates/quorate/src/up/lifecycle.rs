@@ -10,25 +10,25 @@ use tokio::net::UnixListener;
 use tokio_util::sync::CancellationToken;
 
 use quorate_base::{NodeId, RegionName};
-use quorate_elasticache::model::Host as CacheHost;
+use quorate_elasticache::model::HostEngineList as CacheHost;
 use quorate_engines::{EngineAccount, remove_leftovers};
-use quorate_gateway::front_door::Backends;
+use quorate_gateway::front_door::ApiBackends;
 use quorate_installation::access_keys;
 use quorate_installation::client::ApiClient;
 use quorate_installation::config::Config;
-use quorate_installation::layout::{Credentials, Layout, Running};
-use quorate_installation::links::link_all;
-use quorate_installation::reach::GatewayRegion;
-use quorate_rds::model::Host;
-use quorate_recovery::{KeyState, close_key, flush, key_state, protect};
+use quorate_installation::layout::{DataFolder, InitialAccessKey, RunningProcess};
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_links::link_all;
+use quorate_rds::model::HostEngineList;
+use quorate_recovery::{ArchiveKeyState, flush, key_state, make_key_private, protect};
 
 use crate::gateway::{ApiListener, Gateway};
-use crate::table::say;
-use crate::up::children::Children;
-use crate::up::control::serve_control;
-use crate::up::moto::Moto;
-use crate::up::scripts::run_scripts;
-use crate::{example, greeting};
+use crate::output::say;
+use crate::up::children::NodeSupervisor;
+use crate::up::control_socket::serve_control;
+use crate::up::init_scripts::run_scripts;
+use crate::up::moto::MotoServer;
+use crate::{example, welcome_message};
 
 /// The delay between attempts to reach a region's catalog at startup.
 const RETRY: Duration = Duration::from_millis(20);
@@ -36,15 +36,15 @@ const RETRY: Duration = Duration::from_millis(20);
 const HOSTS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The state of a `quorate up` process that survives a test mode reset.
-pub(super) struct Site {
-    pub(super) layout: Layout,
+pub(super) struct UpProcessState {
+    pub(super) layout: DataFolder,
     pub(super) is_temporary: bool,
     pub(super) config: Config,
     pub(super) regions: Vec<RegionName>,
     pub(super) nodes: Vec<NodeId>,
     pub(super) node_options: Vec<String>,
     pub(super) listener: ApiListener,
-    pub(super) moto: Option<Moto>,
+    pub(super) moto: Option<MotoServer>,
     /// Whether the first region gets one resource of each service.
     pub(super) example: bool,
     pub(super) scripts: Option<PathBuf>,
@@ -53,19 +53,19 @@ pub(super) struct Site {
 
 /// Why `quorate up` has ended its regions: a stop or a reset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum StopReason {
     Stop,
     Reset,
 }
 
-impl Site {
+impl UpProcessState {
     /// Runs the regions until a stop or a reset. Returns when all nodes have exited.
-    pub(super) async fn live(&self, stop: &CancellationToken) -> anyhow::Result<End> {
+    pub(super) async fn run_regions(&self, stop: &CancellationToken) -> anyhow::Result<StopReason> {
         let layout = &self.layout;
         let ends = stop.child_token();
         let follow = |region| GatewayRegion::follow(layout, region);
         let control = listen_control(layout)?;
-        let children = Children::new(
+        let children = NodeSupervisor::new(
             layout.clone(),
             self.config.file.clone(),
             self.node_options.clone(),
@@ -89,12 +89,12 @@ impl Site {
         let served = stop.run_until_cancelled(async {
             self.get_ready(&regions, backends, running).await?;
             self.listener.switch.reset_requested().await;
-            Ok(End::Reset)
+            Ok(StopReason::Reset)
         });
-        let end = served.await.unwrap_or(Ok(End::Stop));
+        let end = served.await.unwrap_or(Ok(StopReason::Stop));
         ends.cancel();
         tasks.iter().for_each(|task| task.abort());
-        if self.is_temporary || matches!(end, Ok(End::Reset)) {
+        if self.is_temporary || matches!(end, Ok(StopReason::Reset)) {
             children.discard_all().await?;
             self.remove_leftovers()?;
         } else {
@@ -138,8 +138,8 @@ impl Site {
     async fn get_ready(
         &self,
         regions: &[GatewayRegion],
-        backends: Backends,
-        mut running: Running,
+        backends: ApiBackends,
+        mut running: RunningProcess,
     ) -> anyhow::Result<()> {
         let layout = &self.layout;
         let switch = &self.listener.switch;
@@ -166,7 +166,7 @@ impl Site {
         layout.save_running(&running)?;
         switch.set_ready();
         self.greeted.call_once(|| {
-            say(&greeting::of_running(
+            say(&welcome_message::of_running(
                 layout,
                 &self.config,
                 &running.regions,
@@ -202,7 +202,7 @@ impl Site {
 }
 
 /// Returns when every region has this access key.
-pub(crate) async fn store_key(regions: &[GatewayRegion], key: &Credentials, config: &Config) {
+pub(crate) async fn store_key(regions: &[GatewayRegion], key: &InitialAccessKey, config: &Config) {
     for region in regions {
         while let Err(error) =
             access_keys::store(&region.remote.catalog(), key, &config.account_id).await
@@ -214,11 +214,11 @@ pub(crate) async fn store_key(regions: &[GatewayRegion], key: &Credentials, conf
 }
 
 /// Creates the archive's encryption key for a region, unless it has one: the operator may have moved the key file elsewhere.
-pub(crate) async fn give_key(layout: &Layout, region: &GatewayRegion) -> anyhow::Result<()> {
-    if key_state(layout, &region.remote.catalog()).await? == KeyState::None {
+pub(crate) async fn give_key(layout: &DataFolder, region: &GatewayRegion) -> anyhow::Result<()> {
+    if key_state(layout, &region.remote.catalog()).await? == ArchiveKeyState::None {
         protect(layout, region).await?;
     }
-    close_key(layout)
+    make_key_private(layout)
 }
 
 /// Waits until every node has reported its host's engines, so that the first instance can be placed. It has a timeout, since a
@@ -228,7 +228,9 @@ async fn hosts_known(region: &GatewayRegion) {
     let nodes = region.identity.map.nodes.len();
     let mut wakeup = view.subscribe();
     let all = async {
-        while view.list::<Host>().is_ok_and(|hosts| hosts.len() < nodes)
+        while view
+            .list::<HostEngineList>()
+            .is_ok_and(|hosts| hosts.len() < nodes)
             || view
                 .list::<CacheHost>()
                 .is_ok_and(|hosts| hosts.len() < nodes)
@@ -243,7 +245,7 @@ async fn hosts_known(region: &GatewayRegion) {
     }
 }
 
-fn listen_control(layout: &Layout) -> anyhow::Result<UnixListener> {
+fn listen_control(layout: &DataFolder) -> anyhow::Result<UnixListener> {
     let path = layout.socket();
     // An `up` that was killed left this file behind; the lock shows that none runs.
     let _ = std::fs::remove_file(&path);

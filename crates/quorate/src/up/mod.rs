@@ -4,13 +4,13 @@
 
 mod children;
 mod container;
-mod control;
+mod control_socket;
+mod init_scripts;
 mod lifecycle;
 mod moto;
 mod run;
-mod scripts;
 
-pub(crate) use children::Children;
+pub(crate) use children::NodeSupervisor;
+pub(crate) use init_scripts::on_path;
 pub(crate) use lifecycle::{give_key, store_key};
 pub(crate) use run::run_up;
-pub(crate) use scripts::on_path;

@@ -12,8 +12,8 @@ use http::Method;
 
 use quorate_base::AccountId;
 use quorate_installation::health::call_unsigned;
-use quorate_installation::layout::Layout;
-use quorate_installation::processes::{kill_family, runs};
+use quorate_installation::layout::DataFolder;
+use quorate_installation::processes::{kill_tree, runs};
 
 const PROGRAM: &str = "moto_server";
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -24,15 +24,15 @@ const TIED_TO_INPUT: &str =
     r#"exec 3<&0; { read -r _ <&3; kill -s KILL 0; } & exec "$@" </dev/null"#;
 
 /// A running moto server, which is stopped on drop.
-pub(super) struct Moto {
+pub(super) struct MotoServer {
     process: Child,
     address: SocketAddr,
     log: PathBuf,
 }
 
-impl Moto {
-    pub(super) fn start(layout: &Layout, account: &AccountId) -> anyhow::Result<Moto> {
-        let program = super::scripts::on_path(PROGRAM)
+impl MotoServer {
+    pub(super) fn start(layout: &DataFolder, account: &AccountId) -> anyhow::Result<MotoServer> {
+        let program = super::init_scripts::on_path(PROGRAM)
             .with_context(|| format!("{PROGRAM} is not on PATH: install it with `pipx install 'moto[server]'`, or with pip in a virtual environment"))?;
         let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
         let log = layout.root().join("moto.log");
@@ -57,7 +57,7 @@ impl Moto {
             .stderr(out)
             .spawn()
             .with_context(|| format!("cannot start {PROGRAM}"))?;
-        Ok(Moto {
+        Ok(MotoServer {
             process,
             address,
             log,
@@ -95,9 +95,9 @@ impl Moto {
     }
 }
 
-impl Drop for Moto {
+impl Drop for MotoServer {
     fn drop(&mut self) {
-        if !kill_family(self.process.id().cast_signed()) {
+        if !kill_tree(self.process.id().cast_signed()) {
             tracing::warn!("processes of moto are still there");
         }
     }

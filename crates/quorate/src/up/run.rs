@@ -9,19 +9,19 @@ use tokio_util::sync::CancellationToken;
 use quorate_gateway::forward::DEFAULT;
 use quorate_installation::config::Config;
 use quorate_installation::data_key::RootKeys;
-use quorate_installation::layout::{Credentials, Layout};
+use quorate_installation::layout::{DataFolder, InitialAccessKey};
 use quorate_installation::region_setup::{
     ensure_credentials, ensure_region, make_open_folder, make_own_folder,
 };
 use quorate_installation::{access_keys, test_folder};
 
-use crate::cli::{Publish, UpArgs};
+use crate::cli::{PublishPorts, UpArgs};
 use crate::gateway::ApiListener;
+use crate::output::say;
 use crate::shutdown;
-use crate::table::say;
 use crate::up::container::has_own_network;
-use crate::up::lifecycle::{End, Site};
-use crate::up::moto::Moto;
+use crate::up::lifecycle::{StopReason, UpProcessState};
+use crate::up::moto::MotoServer;
 
 /// The timeout for the regions' threads to exit at a stop or a test mode reset.
 const END_TIMEOUT: Duration = Duration::from_secs(5);
@@ -50,7 +50,7 @@ pub(crate) async fn run_up(args: UpArgs) -> anyhow::Result<()> {
 }
 
 /// Checks the root key before the nodes start. Each node would refuse a wrong key too, but only in its log.
-fn check_keys(layout: &Layout, config: &Config) -> anyhow::Result<()> {
+fn check_keys(layout: &DataFolder, config: &Config) -> anyhow::Result<()> {
     let keys = RootKeys::of(config)?;
     for region in layout.regions() {
         let nodes = layout.nodes(&region);
@@ -72,15 +72,16 @@ fn configure(args: &UpArgs) -> anyhow::Result<Config> {
     config.is_for_tests = args.data.test;
     config.tables_per_key = args.tables_per_key;
     config.skip_other_types |= args.skip_other_types;
-    config.policies = config
-        .policies
-        .or(args.data.test.then_some(quorate_iam::Enforcement::Off));
+    config.policies = config.policies.or(args
+        .data
+        .test
+        .then_some(quorate_iam::PolicyEnforcement::Off));
     config.endpoint_ports = args.endpoint_ports.unwrap_or(config.endpoint_ports);
     let is_published = match args.publish {
-        Publish::Yes => true,
-        Publish::No => false,
+        PublishPorts::Yes => true,
+        PublishPorts::No => false,
         // Publish a container's ports automatically only if the operator has left the endpoint address at loopback.
-        Publish::Auto => config.endpoint_address.is_loopback() && has_own_network()?,
+        PublishPorts::Auto => config.endpoint_address.is_loopback() && has_own_network()?,
     };
     if is_published {
         config.publish();
@@ -104,7 +105,7 @@ fn configure(args: &UpArgs) -> anyhow::Result<Config> {
 
 /// Runs the regions in a data folder. The caller holds the folder's lock.
 async fn run_in(
-    layout: Layout,
+    layout: DataFolder,
     mut config: Config,
     mut args: UpArgs,
     stop: CancellationToken,
@@ -129,7 +130,7 @@ async fn run_in(
     }
     // Test mode needs a stored access key too, because engines check IAM tokens against a real key in every mode.
     let usual = || {
-        args.data.test.then(|| Credentials {
+        args.data.test.then(|| InitialAccessKey {
             access_key_id: String::from("test"),
             secret_access_key: String::from("test"),
         })
@@ -141,7 +142,7 @@ async fn run_in(
     let (listener, serving) = ApiListener::open(&config, &stop).await?;
     let moto = args
         .with
-        .map(|_| Moto::start(&layout, &config.account_id))
+        .map(|_| MotoServer::start(&layout, &config.account_id))
         .transpose()?;
     if let Some(moto) = &moto {
         config.add_forward(&moto.url());
@@ -153,7 +154,7 @@ async fn run_in(
         let map = ensure_region(&layout, region, u8::try_from(ordinal)?, args.nodes_per_zone)?;
         nodes.extend(map.nodes.into_iter().map(|node| node.id));
     }
-    let site = Arc::new(Site {
+    let site = Arc::new(UpProcessState {
         layout,
         is_temporary,
         config,
@@ -167,26 +168,29 @@ async fn run_in(
         greeted: Once::new(),
     });
     if site.config.is_for_tests {
-        live_with_resets(&site, &stop).await?;
+        run_with_resets(&site, &stop).await?;
     } else {
-        site.live(&stop).await?;
+        site.run_regions(&stop).await?;
     }
     Ok(serving.await?)
 }
 
 /// Runs the regions, and restarts them after each test mode reset. Each start gets its own Tokio runtime, so that no old task
 /// reaches the new nodes.
-async fn live_with_resets(site: &Arc<Site>, stop: &CancellationToken) -> anyhow::Result<()> {
+async fn run_with_resets(
+    site: &Arc<UpProcessState>,
+    stop: &CancellationToken,
+) -> anyhow::Result<()> {
     loop {
         let living = site.clone();
         let stop = stop.clone();
         let life = tokio::task::spawn_blocking(move || {
             let runtime = tokio::runtime::Runtime::new()?;
-            let end = runtime.block_on(living.live(&stop));
+            let end = runtime.block_on(living.run_regions(&stop));
             runtime.shutdown_timeout(END_TIMEOUT);
             end
         });
-        if life.await?? == End::Stop {
+        if life.await?? == StopReason::Stop {
             return Ok(());
         }
         test_folder::erase_resources(&site.layout)?;

@@ -2,8 +2,8 @@
 //!
 //! It is a separate process because an engine blocked in FUSE I/O can be killed only when the FUSE server exits too.
 
-mod following;
 mod process;
+mod reader_commands;
 mod storage;
 
 pub(crate) use process::main;

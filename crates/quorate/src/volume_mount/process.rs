@@ -9,14 +9,14 @@ use anyhow::Context;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines, Stdin};
 use tokio::task::JoinSet;
 
-use quorate_aurora::mount::{MountNews, MountOrder, MountSpec};
+use quorate_aurora::mount_protocol::{MountCommand, MountEvent, MountSpec};
 use quorate_installation::processes::runs;
-use quorate_installation::reach::keep_directory;
-use quorate_region::Identity;
-use quorate_region::transport::Caller;
-use quorate_volume::{OpenError, PagesError};
+use quorate_installation::region_clients::keep_directory;
+use quorate_region::ProcessIdentity;
+use quorate_region::transport::RpcClient;
+use quorate_volume::{OpenError, PageIoError};
 
-use super::storage::Storage;
+use super::storage::MountStorage;
 
 /// The interval between volume status reports.
 const REPORT_EVERY: Duration = Duration::from_millis(500);
@@ -45,8 +45,8 @@ pub(crate) fn main() -> ExitCode {
     if let Err(e) = &ended {
         tracing::error!(error = format!("{e:#}"), "the mount has failed");
         let fenced = matches!(e.downcast_ref(), Some(OpenError::Fenced(_)))
-            || e.downcast_ref() == Some(&PagesError::Fenced);
-        report(&MountNews::Ended {
+            || e.downcast_ref() == Some(&PageIoError::Fenced);
+        report(&MountEvent::Ended {
             why: format!("{e:#}"),
             fenced,
         });
@@ -67,7 +67,7 @@ fn end_with_node() {
     std::process::exit(1);
 }
 
-pub(super) fn report(news: &MountNews) {
+pub(super) fn report(news: &MountEvent) {
     let line = serde_json::to_string(news).expect("news are plain data");
     // The write fails only if the node is gone, and then standard input closes too.
     let _ = writeln!(std::io::stdout().lock(), "{line}");
@@ -80,22 +80,22 @@ async fn run() -> anyhow::Result<()> {
     };
     let spec: MountSpec =
         serde_json::from_str(&line).context("unreadable description of a mount")?;
-    let identity = Identity::load(&spec.identity)?;
-    let caller = Arc::new(Caller::new(&identity)?);
+    let identity = ProcessIdentity::load(&spec.identity)?;
+    let caller = Arc::new(RpcClient::new(&identity)?);
     if let Some(folder) = spec.identity.parent() {
         keep_directory(&caller, folder)?;
     }
-    let storage = Arc::new(Storage::new(spec, caller));
+    let storage = Arc::new(MountStorage::new(spec, caller));
     let telling = async {
         let at = storage.open().await?;
-        report(&MountNews::Mounted { at });
+        report(&MountEvent::Mounted { at });
         loop {
             storage.report_status();
             tokio::time::sleep(REPORT_EVERY).await;
         }
     };
     let ended = tokio::select! {
-        ended = obey(&mut orders, &storage) => ended,
+        ended = execute_commands(&mut orders, &storage) => ended,
         ended = telling => ended,
         why = storage.ended() => Err(why.into()),
     };
@@ -104,7 +104,10 @@ async fn run() -> anyhow::Result<()> {
 
 /// Executes the agent's commands until standard input closes. They run concurrently, so that a failover never waits for a reader's
 /// switch to a newer view.
-async fn obey(orders: &mut Lines<BufReader<Stdin>>, storage: &Arc<Storage>) -> anyhow::Result<()> {
+async fn execute_commands(
+    orders: &mut Lines<BufReader<Stdin>>,
+    storage: &Arc<MountStorage>,
+) -> anyhow::Result<()> {
     let mut steps = JoinSet::new();
     loop {
         let line = tokio::select! {
@@ -116,8 +119,8 @@ async fn obey(orders: &mut Lines<BufReader<Stdin>>, storage: &Arc<Storage>) -> a
         };
         let Some(line) = line else { return Ok(()) };
         match serde_json::from_str(&line).context("unreadable order to a mount")? {
-            MountOrder::Layout(layout) => storage.set_layout(layout),
-            MountOrder::Step(number, step) => {
+            MountCommand::Layout(layout) => storage.set_layout(layout),
+            MountCommand::Step(number, step) => {
                 drop(steps.spawn(storage.clone().take_step(number, step)))
             }
         }

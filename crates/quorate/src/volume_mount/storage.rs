@@ -6,15 +6,17 @@ use std::time::Duration;
 use tokio::sync::SetOnce;
 use tokio::task::spawn_blocking;
 
-use quorate_aurora::mount::{MountMode, MountNews, MountSpec};
-use quorate_region::transport::Caller;
+use quorate_aurora::mount_protocol::{MountEvent, MountMode, MountSpec};
+use quorate_region::transport::RpcClient;
 use quorate_volume::protocol::{Lsn, VolumeEpoch};
-use quorate_volume::{Layout, OpenOptions, Pages, PagesError, Volume, VolumeView};
-use quorate_volume_fs::fuse::{MountOptions, MountUser, Mounted, mount};
-use quorate_volume_fs::{FileSystem, Follower, FsError, Ino, Overlay, SetAttributes, Stamp};
+use quorate_volume::{OpenOptions, PageDevice, PageIoError, Volume, VolumeLayout, VolumeView};
+use quorate_volume_fs::fuse::{MountOptions, MountUser, MountedFileSystem, mount};
+use quorate_volume_fs::{
+    FileSystem, FsError, Ino, Overlay, OverlayWriteSequence, ReaderFileSystem, SetAttributes,
+};
 
-use super::following::SHARING;
 use super::process::report;
+use super::reader_commands::SHARING;
 
 /// The progress message while a reader opens the volume without a writer.
 const SURVEYED: &str = "waiting for three segments of each protection group to report their state";
@@ -22,30 +24,30 @@ const SURVEYED: &str = "waiting for three segments of each protection group to r
 pub(super) const VIEW_WITHIN: Duration = Duration::from_secs(20);
 const RECENT_VIEW_WITHIN: Duration = Duration::from_secs(1);
 
-pub(super) struct Storage {
+pub(super) struct MountStorage {
     pub(super) spec: MountSpec,
-    pub(super) caller: Arc<Caller>,
+    pub(super) caller: Arc<RpcClient>,
     pub(super) volume: SetOnce<Arc<Volume>>,
-    state: Mutex<State>,
+    state: Mutex<MountStorageState>,
 }
 
 #[derive(Default)]
-pub(super) struct State {
+pub(super) struct MountStorageState {
     views: Vec<Weak<VolumeView>>,
     pub(super) overlay: Weak<Overlay>,
-    mounted: Option<Mounted>,
-    pub(super) follower: Option<Arc<Follower>>,
+    mounted: Option<MountedFileSystem>,
+    pub(super) follower: Option<Arc<ReaderFileSystem>>,
     /// The newer read-only snapshot (view) of the volume that this reader will switch to. Also the stamp of the reader's last local
     /// write before that snapshot was opened.
-    pub(super) next_view: Option<(FileSystem, Stamp)>,
+    pub(super) next_view: Option<(FileSystem, OverlayWriteSequence)>,
     /// The volume's file system, opened for writing during a reader's promotion. It is kept here until the reader's own files have
     /// replaced its contents.
     pub(super) sealed: Option<FileSystem>,
 }
 
-impl Storage {
-    pub(super) fn new(spec: MountSpec, caller: Arc<Caller>) -> Storage {
-        Storage {
+impl MountStorage {
+    pub(super) fn new(spec: MountSpec, caller: Arc<RpcClient>) -> MountStorage {
+        MountStorage {
             spec,
             caller,
             volume: SetOnce::new(),
@@ -53,7 +55,7 @@ impl Storage {
         }
     }
 
-    pub(super) fn state(&self) -> MutexGuard<'_, State> {
+    pub(super) fn state(&self) -> MutexGuard<'_, MountStorageState> {
         self.state.lock().expect("no holder panics")
     }
 
@@ -77,7 +79,7 @@ impl Storage {
                 let caller = self.caller.clone();
                 let own = self.spec.node.clone();
                 let view = if alone {
-                    report(&MountNews::Opening(SURVEYED.to_owned()));
+                    report(&MountEvent::Opening(SURVEYED.to_owned()));
                     VolumeView::open_surviving(caller, layout, own, view, VIEW_WITHIN).await?
                 } else if follows {
                     self.open_recent_view(view).await?
@@ -94,7 +96,7 @@ impl Storage {
 
     /// Opens a read-only view of the volume, preferably at the latest checkpoint. Segments learn of a checkpoint only with the
     /// writer's next heartbeat, and the agent may just have waited for one. An older view works too, with more log to replay.
-    async fn open_recent_view(&self, id: u64) -> Result<VolumeView, PagesError> {
+    async fn open_recent_view(&self, id: u64) -> Result<VolumeView, PageIoError> {
         let caller = &self.caller;
         let layout = &self.spec.layout;
         let own = &self.spec.node;
@@ -118,7 +120,7 @@ impl Storage {
     pub(super) async fn open_volume(
         &self,
         epoch: VolumeEpoch,
-        layout: Layout,
+        layout: VolumeLayout,
     ) -> anyhow::Result<Arc<Volume>> {
         let options = OpenOptions {
             own: self.spec.node.clone(),
@@ -128,7 +130,7 @@ impl Storage {
         let mut text = String::new();
         let opening = Volume::open(self.caller.clone(), layout, &options, |progress| {
             if text != progress {
-                report(&MountNews::Opening(progress.clone()));
+                report(&MountEvent::Opening(progress.clone()));
                 text = progress;
             }
         });
@@ -148,7 +150,11 @@ impl Storage {
         view
     }
 
-    pub(super) fn mount_volume(&self, volume: Arc<dyn Pages>, format: bool) -> anyhow::Result<()> {
+    pub(super) fn mount_volume(
+        &self,
+        volume: Arc<dyn PageDevice>,
+        format: bool,
+    ) -> anyhow::Result<()> {
         if format {
             FileSystem::format(&volume)?;
         }
@@ -160,7 +166,7 @@ impl Storage {
         if !follows {
             return self.mount(Arc::new(FileSystem::open(overlay)?), false);
         }
-        let follower = Arc::new(Follower::open(overlay, SHARING)?);
+        let follower = Arc::new(ReaderFileSystem::open(overlay, SHARING)?);
         self.state().follower = Some(follower.clone());
         self.mount(follower.files().clone(), true)
     }
@@ -184,10 +190,10 @@ impl Storage {
 
     pub(super) fn detach(&self) -> anyhow::Result<()> {
         let mounted = self.state().mounted.take();
-        Ok(mounted.map_or(Ok(()), Mounted::detach)?)
+        Ok(mounted.map_or(Ok(()), MountedFileSystem::detach)?)
     }
 
-    pub(super) fn set_layout(&self, layout: Layout) {
+    pub(super) fn set_layout(&self, layout: VolumeLayout) {
         for view in self.state().views.iter().filter_map(Weak::upgrade) {
             view.set_layout(layout.clone());
         }
@@ -198,16 +204,16 @@ impl Storage {
 
     pub(super) fn report_status(&self) {
         let overlay = self.state().overlay.upgrade();
-        report(&MountNews::Overlay(
+        report(&MountEvent::Overlay(
             overlay.map_or(0, |overlay| overlay.bytes_used()),
         ));
         if let Some(volume) = self.volume.get() {
-            report(&MountNews::Status(volume.status()));
+            report(&MountEvent::Status(volume.status()));
         }
     }
 
     /// Waits until the volume has been opened for writing and then stops accepting writes. Returns the reason.
-    pub(super) async fn ended(&self) -> PagesError {
+    pub(super) async fn ended(&self) -> PageIoError {
         self.volume.wait().await.ended().await
     }
 }

@@ -6,8 +6,8 @@
 pub mod agent;
 mod controller;
 pub mod decide;
-mod format;
-pub mod mount;
+pub mod mount_protocol;
 pub mod recovery;
+mod volume_format;
 
-pub use controller::{AuroraConfig, AuroraController, run_snapshot_upkeep};
+pub use controller::{AuroraController, AuroraControllerConfig, run_snapshot_upkeep};

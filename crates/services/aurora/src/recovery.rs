@@ -2,21 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use quorate_backup::{LogRun, cut_missing, decide_restore, end_chain, restorable};
+use quorate_backup::{LogFileSeries, cut_missing, decide_restore, end_chain, restorable};
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, BackupDamage, CatalogError, DamageRemedy, Draft, Objects, Record, Recoverable,
-    RecoveryPlan, RestoreProgress, Stored, View, is_object_of, key_of,
+    ArchivedBackup, BackupDamage, BackupObjects, CatalogDraft, CatalogError, DamageRemedy, Record,
+    RecoveryHooks, RecoveryPlan, RestoreProgress, StoredRecord, View, is_object_of, key_of,
 };
 use quorate_rds::clusters::backup::bases_of;
 use quorate_rds::clusters::model::{
     Cluster, ClusterBackup, ClusterRestore, ClusterSnapshot, ClusterStatus, ClusterUpgrades,
-    FormerBackup, Group, MemberDesired, RestoreSource, SnapshotImage, Volume,
+    LostVolumeBackup, MemberDesiredState, ProtectionGroup, RestoreSource, SnapshotImage,
+    VolumeRecord,
 };
-use quorate_rds::clusters::records;
+use quorate_rds::clusters::transitions;
 use quorate_rds::events::{ResourceOwner, cluster_event};
 use quorate_rds::model::{
-    Desired, EventCategory, MemberState, ParametersApplied, SnapshotStatus, Status,
+    DesiredState, EventCategory, InstanceStatus, MemberState, ParameterApplyState, SnapshotStatus,
 };
 use quorate_rds::offerings::is_of_other_format;
 use quorate_rds::recovery::{ANY_AGE_DAYS, FORKED, archived_log};
@@ -27,22 +28,22 @@ use quorate_volume::protocol::WRITE_QUORUM;
 const MEMBERSHIP_GAP: u32 = 16;
 
 /// The hook through which disaster recovery handles Aurora clusters.
-pub struct Clusters;
+pub struct ClusterDisasterRecovery;
 
-impl Recoverable for Clusters {
+impl RecoveryHooks for ClusterDisasterRecovery {
     fn kind(&self) -> &'static str {
         "cluster"
     }
 
     fn local_tables(&self) -> &'static [&'static str] {
-        &[Volume::TABLE]
+        &[VolumeRecord::TABLE]
     }
 
     fn backup_tables(&self) -> &'static [&'static str] {
         &[ClusterSnapshot::TABLE, ClusterBackup::TABLE]
     }
 
-    fn redact_encrypted(&self, backups: &mut Draft) -> Result<(), CatalogError> {
+    fn redact_encrypted(&self, backups: &mut CatalogDraft) -> Result<(), CatalogError> {
         backups.change_all(|snapshot: &mut ClusterSnapshot| {
             if snapshot.settings.storage_encrypted {
                 snapshot.settings.master_verifier = Default::default();
@@ -63,11 +64,11 @@ impl Recoverable for Clusters {
                 .is_some())
     }
 
-    fn archived(&self, backups: &Draft) -> Result<Vec<Archived>, CatalogError> {
+    fn archived(&self, backups: &CatalogDraft) -> Result<Vec<ArchivedBackup>, CatalogError> {
         let snapshots = backups.list::<ClusterSnapshot>()?;
-        let row = |stored: &Stored<ClusterSnapshot>| {
+        let row = |stored: &StoredRecord<ClusterSnapshot>| {
             let (image, at) = usable(&stored.record)?;
-            Some(Archived::snapshot(
+            Some(ArchivedBackup::snapshot(
                 &stored.id,
                 &stored.record.cluster,
                 at,
@@ -102,9 +103,9 @@ impl Recoverable for Clusters {
 
     fn receive(
         &self,
-        backups: &Draft,
+        backups: &CatalogDraft,
         id: &str,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
     ) -> Result<Option<String>, CatalogError> {
         let manual = |snapshot| ClusterSnapshot {
             automated: false,
@@ -114,7 +115,7 @@ impl Recoverable for Clusters {
         Ok(snapshot.and_then(|snapshot| catalog.add(&id.replace("rds:", ""), &snapshot)))
     }
 
-    fn fork(&self, catalog: &mut Draft, now: UnixMillis) -> Result<(), CatalogError> {
+    fn fork(&self, catalog: &mut CatalogDraft, now: UnixMillis) -> Result<(), CatalogError> {
         catalog.change_all(|log: &mut ClusterBackup| {
             let _was_open = end_chain(&mut log.chains, FORKED);
             log.archiver = log
@@ -127,8 +128,8 @@ impl Recoverable for Clusters {
 
     fn lose(
         &self,
-        catalog: &mut Draft,
-        backup: &Archived,
+        catalog: &mut CatalogDraft,
+        backup: &ArchivedBackup,
         missing: &BTreeSet<String>,
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
@@ -147,8 +148,8 @@ impl Recoverable for Clusters {
 
     fn mend(
         &self,
-        catalog: &mut Draft,
-        backup: &Archived,
+        catalog: &mut CatalogDraft,
+        backup: &ArchivedBackup,
         damage: &BackupDamage,
     ) -> Result<DamageRemedy, CatalogError> {
         let owner = ResourceOwner {
@@ -189,36 +190,36 @@ impl Recoverable for Clusters {
 
     fn restore(
         &self,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
         now: UnixMillis,
     ) -> Result<Vec<RecoveryPlan>, CatalogError> {
         catalog.discard_if(|snapshot: &ClusterSnapshot| snapshot.image.is_none())?;
         let mut fates = Vec::new();
         for stored in catalog.list::<Cluster>()? {
             let mut record = unplaced(&stored.record, now);
-            if record.desired != Desired::Deleted {
+            if record.desired != DesiredState::Deleted {
                 fates.push(begin_from_backup(catalog, &stored, &mut record, now)?);
             }
-            catalog.apply(records::change(&stored, &record));
+            catalog.apply(transitions::change(&stored, &record));
         }
         Ok(fates)
     }
 
     fn survive(
         &self,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
         zone: &ZoneName,
         _: UnixMillis,
     ) -> Result<Vec<RecoveryPlan>, CatalogError> {
-        catalog.change_all(|volume: &mut Volume| {
+        catalog.change_all(|volume: &mut VolumeRecord| {
             volume
                 .groups
                 .iter_mut()
                 .for_each(|group| keep_zone(group, zone));
         })?;
-        let fate = |Stored { id, record, .. }: Stored<Cluster>| {
+        let fate = |StoredRecord { id, record, .. }: StoredRecord<Cluster>| {
             // Lost segments are rebuilt only while the cluster has a running writer.
-            let then = if record.desired == Desired::Running && !record.members.is_empty() {
+            let then = if record.desired == DesiredState::Running && !record.members.is_empty() {
                 "It serves once the other zones are back"
             } else {
                 "START IT, with an instance, to get the others back"
@@ -229,7 +230,7 @@ impl Recoverable for Clusters {
         Ok(catalog.list()?.into_iter().map(fate).collect())
     }
 
-    fn progress(&self, catalog: &Draft, id: &str) -> Result<RestoreProgress, CatalogError> {
+    fn progress(&self, catalog: &CatalogDraft, id: &str) -> Result<RestoreProgress, CatalogError> {
         let Some(cluster) = catalog.read::<Cluster>(id)? else {
             return Ok(RestoreProgress::Failed(None));
         };
@@ -241,7 +242,9 @@ impl Recoverable for Clusters {
         };
         let settings = &cluster.settings;
         Ok(
-            if cluster.status == ClusterStatus::IncompatibleRestore || any_member(Status::Failed) {
+            if cluster.status == ClusterStatus::IncompatibleRestore
+                || any_member(InstanceStatus::Failed)
+            {
                 RestoreProgress::Failed(cluster.status_detail)
             } else if cluster.restore.is_some() {
                 RestoreProgress::UnderWay
@@ -250,7 +253,9 @@ impl Recoverable for Clusters {
                     "{} {} on /dev/fuse",
                     settings.engine, settings.engine_version
                 ))
-            } else if cluster.status == ClusterStatus::Creating || any_member(Status::Creating) {
+            } else if cluster.status == ClusterStatus::Creating
+                || any_member(InstanceStatus::Creating)
+            {
                 RestoreProgress::UnderWay
             } else {
                 RestoreProgress::Back
@@ -263,7 +268,7 @@ impl Recoverable for Clusters {
 ///
 /// Four empty segments could form a recovery quorum by themselves, and would find no log. The other lost segments are repaired as
 /// usual, once a writer has filled the new ones.
-fn keep_zone(group: &mut Group, zone: &ZoneName) {
+fn keep_zone(group: &mut ProtectionGroup, zone: &ZoneName) {
     group.sets.truncate(1);
     let places = group.sets.iter_mut().flatten();
     let (kept, lost): (Vec<_>, Vec<_>) = places.partition(|place| place.node.zone() == *zone);
@@ -287,8 +292,8 @@ fn usable(snapshot: &ClusterSnapshot) -> Option<(&SnapshotImage, UnixMillis)> {
     Some((image, image.complete_at.unwrap_or(snapshot.created_at)))
 }
 
-fn objects_of(image: &SnapshotImage) -> Objects {
-    Objects {
+fn objects_of(image: &SnapshotImage) -> BackupObjects {
+    BackupObjects {
         names: Vec::new(),
         manifest: Some(image.manifest.clone()),
     }
@@ -315,16 +320,16 @@ fn unplaced(old: &Cluster, now: UnixMillis) -> Cluster {
         upgrades: ClusterUpgrades::default(),
         ..old.clone()
     };
-    if old.desired != Desired::Deleted {
-        (cluster.desired, cluster.status) = (Desired::Running, ClusterStatus::Creating);
+    if old.desired != DesiredState::Deleted {
+        (cluster.desired, cluster.status) = (DesiredState::Running, ClusterStatus::Creating);
     }
     for member in cluster.members.values_mut() {
         member.pause = None;
         (member.node, member.address, member.following, member.order) = (None, None, None, None);
         (member.state, member.since) = (MemberState::Placed, now);
-        member.parameters_applied = ParametersApplied::default();
-        if member.desired == MemberDesired::Running {
-            member.status = Status::Creating;
+        member.parameters_applied = ParameterApplyState::default();
+        if member.desired == MemberDesiredState::Running {
+            member.status = InstanceStatus::Creating;
         }
     }
     cluster
@@ -332,12 +337,12 @@ fn unplaced(old: &Cluster, now: UnixMillis) -> Cluster {
 
 /// The restore that loses the least data, and its point in time.
 fn latest(
-    cluster: &Stored<Cluster>,
-    snapshots: &[Stored<ClusterSnapshot>],
+    cluster: &StoredRecord<Cluster>,
+    snapshots: &[StoredRecord<ClusterSnapshot>],
     log: &ClusterBackup,
     now: UnixMillis,
 ) -> Option<(UnixMillis, ClusterRestore)> {
-    let of_snapshot = |stored: &Stored<ClusterSnapshot>| {
+    let of_snapshot = |stored: &StoredRecord<ClusterSnapshot>| {
         let (image, at) = usable(&stored.record)?;
         let restore = ClusterRestore {
             from: RestoreSource::Snapshot {
@@ -391,8 +396,8 @@ fn latest(
 
 /// Sets `record` up to be restored from its latest backup, and separates the lost volume's backups from future ones.
 fn begin_from_backup(
-    catalog: &mut Draft,
-    old: &Stored<Cluster>,
+    catalog: &mut CatalogDraft,
+    old: &StoredRecord<Cluster>,
     record: &mut Cluster,
     now: UnixMillis,
 ) -> Result<RecoveryPlan, CatalogError> {
@@ -404,7 +409,7 @@ fn begin_from_backup(
     let runs = log.chains.into_iter().flat_map(|chain| chain.runs);
     let earlier = log.former.into_iter().flat_map(|former| former.folders);
     let folders = runs.map(|run| run.folder).chain(earlier).collect();
-    let former = latest.clone().map(|(at, restore)| FormerBackup {
+    let former = latest.clone().map(|(at, restore)| LostVolumeBackup {
         at,
         restore,
         folders,
@@ -417,7 +422,7 @@ fn begin_from_backup(
             ..ClusterBackup::default()
         },
     );
-    for Stored { id, mut record, .. } in snapshots {
+    for StoredRecord { id, mut record, .. } in snapshots {
         record.image = record
             .image
             .map(|image| SnapshotImage { lsn: None, ..image });
@@ -444,7 +449,7 @@ fn begin_from_backup(
         fate.source += " and its log";
         fate.objects
             .names
-            .extend(runs.iter().flat_map(LogRun::names));
+            .extend(runs.iter().flat_map(LogFileSeries::names));
     }
     if old.record.replicates.is_some() {
         fate.source += "; it is no replica any more";

@@ -1,10 +1,13 @@
 //! Decides the capacity that a scalable target should have. Pure.
 
 use quorate_base::UnixMillis;
-use quorate_wire::frame::Refusal;
+use quorate_wire::frame::ApiCallError;
 
-use crate::dimension::Kind;
-use crate::model::{Activity, Adjustment, Rule, Status, Steps, Suspension, Target, Tracking};
+use crate::dimension::DimensionKind;
+use crate::model::{
+    ActivityStatus, AdjustmentType, PolicyConfiguration, ScalableTarget, ScalingActivity,
+    StepScalingConfig, SuspendedScaling, TargetTrackingConfig,
+};
 
 /// The consecutive minutes for which a tracked metric must be below its target value before scaling in.
 pub(crate) const LOW_MINUTES: u64 = 15;
@@ -16,7 +19,7 @@ const UNFULFILLED_MS: u64 = 3_600_000;
 
 /// A scalable resource's current capacity and state, as its service reports them.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Capacity {
+pub(crate) struct CurrentCapacity {
     pub(crate) present: u32,
     /// The part of the capacity that auto scaling must not remove.
     pub(crate) floor: u32,
@@ -27,7 +30,12 @@ pub(crate) struct Capacity {
 }
 
 /// The capacity that a tracking policy wants. `minutes` are its metric's values, newest first.
-pub(crate) fn track(policy: &Tracking, kind: Kind, present: u32, minutes: &[Option<f64>]) -> u32 {
+pub(crate) fn track(
+    policy: &TargetTrackingConfig,
+    kind: DimensionKind,
+    present: u32,
+    minutes: &[Option<f64>],
+) -> u32 {
     // A table's throughput can be lowered only four times a day, so scaling in waits for a clear drop in utilization.
     let (high_minutes, low_share) = if kind.is_throughput() {
         (2, 0.7)
@@ -57,7 +65,7 @@ pub(crate) fn track(policy: &Tracking, kind: Kind, present: u32, minutes: &[Opti
 
 /// The capacity that a step scaling policy requests when its alarm's metric exceeds the threshold by `breach`. None if no step
 /// adjustment applies.
-pub(crate) fn step(policy: &Steps, present: u32, breach: f64) -> Option<u32> {
+pub(crate) fn step(policy: &StepScalingConfig, present: u32, breach: f64) -> Option<u32> {
     let inside = policy
         .step_adjustments
         .iter()
@@ -69,9 +77,9 @@ pub(crate) fn step(policy: &Steps, present: u32, breach: f64) -> Option<u32> {
     let present = i64::from(present);
     let amount = i64::from(found.scaling_adjustment);
     let wanted = match policy.adjustment_type {
-        Adjustment::Exact => amount,
-        Adjustment::Change => present + amount,
-        Adjustment::Percent => {
+        AdjustmentType::Exact => amount,
+        AdjustmentType::Change => present + amount,
+        AdjustmentType::Percent => {
             present
                 + amount.signum()
                     * (present * amount.abs() / 100)
@@ -84,8 +92,8 @@ pub(crate) fn step(policy: &Steps, present: u32, breach: f64) -> Option<u32> {
 /// Decides the next capacity change, with its cause. `wishes` holds each policy's desired capacity. It scales out if any policy
 /// wants to, and in only if all do.
 pub(crate) fn decide_change(
-    target: &Target,
-    capacity: Capacity,
+    target: &ScalableTarget,
+    capacity: CurrentCapacity,
     wishes: &[(&str, u32)],
     now: UnixMillis,
     minute_s: u64,
@@ -104,12 +112,12 @@ pub(crate) fn decide_change(
             format!("{which} capacity was set to {bound}"),
         ));
     }
-    let is_within = |activity: &Activity, seconds: u32| {
+    let is_within = |activity: &ScalingActivity, seconds: u32| {
         now.millis_since(activity.changed_at) < u64::from(seconds) * minute_s * 1_000 / 60
     };
     let has_say = |(name, wanted): &&(&str, u32)| {
         *wanted > present
-            || !matches!(&target.policies[*name].rule, Rule::Tracking(policy) if policy.disable_scale_in == Some(true))
+            || !matches!(&target.policies[*name].rule, PolicyConfiguration::Tracking(policy) if policy.disable_scale_in == Some(true))
     };
     let &(name, wanted) = wishes
         .iter()
@@ -118,12 +126,12 @@ pub(crate) fn decide_change(
     let to = bounded(wanted);
     let grows = wanted > present;
     let cooldown_s = match &target.policies[name].rule {
-        Rule::Tracking(policy) if grows => policy.scale_out_cooldown,
-        Rule::Tracking(policy) => policy.scale_in_cooldown,
-        Rule::Steps(policy) => policy.cooldown,
+        PolicyConfiguration::Tracking(policy) if grows => policy.scale_out_cooldown,
+        PolicyConfiguration::Tracking(policy) => policy.scale_in_cooldown,
+        PolicyConfiguration::Steps(policy) => policy.cooldown,
     };
     let waits = last.is_some_and(|last| {
-        let pause_s = if last.status == Status::Failed {
+        let pause_s = if last.status == ActivityStatus::Failed {
             AFTER_FAILURE_S
         } else {
             cooldown_s.unwrap_or(target.of.kind.default_cooldown_s())
@@ -132,9 +140,9 @@ pub(crate) fn decide_change(
         is_within(last, pause_s) && (!grows || last.to > last.from)
     });
     let is_suspended = target.suspended.contains(if grows {
-        &Suspension::Out
+        &SuspendedScaling::Out
     } else {
-        &Suspension::In
+        &SuspendedScaling::In
     });
     let moves = to != present && to.cmp(&present) == wanted.cmp(&present);
     (moves && !waits && !is_suspended).then(|| (to, format!("policy {name} was triggered")))
@@ -142,25 +150,29 @@ pub(crate) fn decide_change(
 
 /// The next status of an unfinished scaling activity. `Pending` means that this gateway should claim it.
 pub(crate) fn decide_status(
-    activity: &Activity,
-    capacity: Capacity,
+    activity: &ScalingActivity,
+    capacity: CurrentCapacity,
     now: UnixMillis,
-) -> Option<Status> {
+) -> Option<ActivityStatus> {
     let is_there = capacity.present == activity.to;
     let is_settled = capacity.takes_changes && capacity.is_ready;
     let is_stale = now.millis_since(activity.changed_at) >= TAKE_OVER_MS;
     match activity.status {
-        _ if is_there && is_settled => Some(Status::Successful),
-        _ if now.millis_since(activity.started_at) > UNFULFILLED_MS => Some(Status::Unfulfilled),
-        Status::Pending if !is_there && is_stale && capacity.takes_changes => Some(Status::Pending),
-        Status::InProgress if is_stale && is_settled => Some(Status::Overridden),
+        _ if is_there && is_settled => Some(ActivityStatus::Successful),
+        _ if now.millis_since(activity.started_at) > UNFULFILLED_MS => {
+            Some(ActivityStatus::Unfulfilled)
+        }
+        ActivityStatus::Pending if !is_there && is_stale && capacity.takes_changes => {
+            Some(ActivityStatus::Pending)
+        }
+        ActivityStatus::InProgress if is_stale && is_settled => Some(ActivityStatus::Overridden),
         _ => None,
     }
 }
 
 /// Applies a scalable target's due scheduled actions to its minimum and maximum, in time order. Missed ones are caught up, a
 /// hundred per call.
-pub(crate) fn apply_schedules(target: &mut Target, now_s: u64) -> Result<(), Refusal> {
+pub(crate) fn apply_schedules(target: &mut ScalableTarget, now_s: u64) -> Result<(), ApiCallError> {
     for _ in 0..100 {
         let planned = target
             .schedules
@@ -173,7 +185,7 @@ pub(crate) fn apply_schedules(target: &mut Target, now_s: u64) -> Result<(), Ref
             break;
         };
         schedule.plan_after(due_s)?;
-        if !target.suspended.contains(&Suspension::Scheduled) {
+        if !target.suspended.contains(&SuspendedScaling::Scheduled) {
             let min = schedule.bounds.min_capacity;
             let max = schedule.bounds.max_capacity;
             // If a new minimum or maximum crosses the other bound, that one moves with it.

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use quorate_wire::frame::Refusal;
+use quorate_wire::frame::ApiCallError;
 use serde::{Deserialize, Serialize};
 
 /// The service namespaces that Quorate scales itself.
@@ -10,16 +10,16 @@ pub(crate) const NAMESPACES: [&str; 3] = ["dynamodb", "elasticache", "rds"];
 
 /// A capacity that Application Auto Scaling can change: one scalable dimension of one resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Scalable {
+pub(crate) struct ScalableCapacity {
     /// `ResourceId`, as in `table/orders/index/by-date`.
     pub(crate) resource: String,
     /// The API's `ScalableDimension`, as in `dynamodb:table:ReadCapacityUnits`.
     pub(crate) dimension: String,
-    pub(crate) kind: Kind,
+    pub(crate) kind: DimensionKind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Kind {
+pub(crate) enum DimensionKind {
     Reads,
     Writes,
     Readers,
@@ -28,37 +28,41 @@ pub(crate) enum Kind {
 }
 
 /// A predefined scaling metric: its type, its name in CloudWatch, and the value of its `Role` dimension.
-type Predefined = (&'static str, &'static str, Option<&'static str>);
+type PredefinedMetric = (&'static str, &'static str, Option<&'static str>);
 
-impl Scalable {
+impl ScalableCapacity {
     pub(crate) fn new(
         namespace: &str,
         resource: &str,
         dimension: &str,
-    ) -> Result<Scalable, Refusal> {
+    ) -> Result<ScalableCapacity, ApiCallError> {
         let parts: Vec<&str> = resource.split(['/', ':']).collect();
         let kind = match (dimension, &parts[..]) {
             ("dynamodb:table:ReadCapacityUnits", ["table", _])
-            | ("dynamodb:index:ReadCapacityUnits", ["table", _, "index", _]) => Some(Kind::Reads),
+            | ("dynamodb:index:ReadCapacityUnits", ["table", _, "index", _]) => {
+                Some(DimensionKind::Reads)
+            }
             ("dynamodb:table:WriteCapacityUnits", ["table", _])
-            | ("dynamodb:index:WriteCapacityUnits", ["table", _, "index", _]) => Some(Kind::Writes),
-            ("rds:cluster:ReadReplicaCount", ["cluster", _]) => Some(Kind::Readers),
+            | ("dynamodb:index:WriteCapacityUnits", ["table", _, "index", _]) => {
+                Some(DimensionKind::Writes)
+            }
+            ("rds:cluster:ReadReplicaCount", ["cluster", _]) => Some(DimensionKind::Readers),
             ("elasticache:replication-group:Replicas", ["replication-group", _]) => {
-                Some(Kind::Replicas)
+                Some(DimensionKind::Replicas)
             }
             ("elasticache:replication-group:NodeGroups", ["replication-group", _]) => {
-                Some(Kind::Shards)
+                Some(DimensionKind::Shards)
             }
             _ => None,
         };
         let is_well_formed = !parts.contains(&"") && resource.contains(':') == (namespace == "rds");
-        let scalable = kind.map(|kind| Scalable {
+        let scalable = kind.map(|kind| ScalableCapacity {
             resource: resource.to_owned(),
             dimension: dimension.to_owned(),
             kind,
         });
         scalable.filter(|it| is_well_formed && it.namespace() == namespace).ok_or_else(|| {
-            Refusal::Invalid(
+            ApiCallError::Invalid(
                 "Unsupported service namespace, resource type or scalable dimension. Quorate scales tables, indexes, DB clusters and \
                  replication groups. The setting `forward` names an endpoint for the rest."
                     .into(),
@@ -71,14 +75,14 @@ impl Scalable {
         table: &str,
         index: Option<&str>,
         side: &str,
-    ) -> Result<Scalable, Refusal> {
+    ) -> Result<ScalableCapacity, ApiCallError> {
         match index {
-            None => Scalable::new(
+            None => ScalableCapacity::new(
                 "dynamodb",
                 &format!("table/{table}"),
                 &format!("dynamodb:table:{side}CapacityUnits"),
             ),
-            Some(index) => Scalable::new(
+            Some(index) => ScalableCapacity::new(
                 "dynamodb",
                 &format!("table/{table}/index/{index}"),
                 &format!("dynamodb:index:{side}CapacityUnits"),
@@ -110,52 +114,52 @@ impl Scalable {
     }
 }
 
-impl Kind {
+impl DimensionKind {
     pub(crate) fn is_throughput(self) -> bool {
-        matches!(self, Kind::Reads | Kind::Writes)
+        matches!(self, DimensionKind::Reads | DimensionKind::Writes)
     }
 
     pub(crate) fn bounds(self) -> RangeInclusive<u32> {
         match self {
-            Kind::Reads | Kind::Writes => 1..=i32::MAX as u32,
-            Kind::Readers => 0..=15,
-            Kind::Replicas => 0..=5,
-            Kind::Shards => 1..=500,
+            DimensionKind::Reads | DimensionKind::Writes => 1..=i32::MAX as u32,
+            DimensionKind::Readers => 0..=15,
+            DimensionKind::Replicas => 0..=5,
+            DimensionKind::Shards => 1..=500,
         }
     }
 
     pub(crate) fn default_cooldown_s(self) -> u32 {
         match self {
-            Kind::Reads | Kind::Writes => 0,
-            Kind::Readers => 300,
-            Kind::Replicas | Kind::Shards => 600,
+            DimensionKind::Reads | DimensionKind::Writes => 0,
+            DimensionKind::Readers => 300,
+            DimensionKind::Replicas | DimensionKind::Shards => 600,
         }
     }
 
     /// The dimension's name in activity descriptions.
     pub(crate) fn words(self) -> &'static str {
         match self {
-            Kind::Reads => "read capacity units",
-            Kind::Writes => "write capacity units",
-            Kind::Readers => "read replica count",
-            Kind::Replicas => "replicas",
-            Kind::Shards => "node groups",
+            DimensionKind::Reads => "read capacity units",
+            DimensionKind::Writes => "write capacity units",
+            DimensionKind::Readers => "read replica count",
+            DimensionKind::Replicas => "replicas",
+            DimensionKind::Shards => "node groups",
         }
     }
 
-    pub(crate) fn predefined(self) -> &'static [Predefined] {
+    pub(crate) fn predefined(self) -> &'static [PredefinedMetric] {
         match self {
-            Kind::Reads => &[(
+            DimensionKind::Reads => &[(
                 "DynamoDBReadCapacityUtilization",
                 "ConsumedReadCapacityUnits",
                 None,
             )],
-            Kind::Writes => &[(
+            DimensionKind::Writes => &[(
                 "DynamoDBWriteCapacityUtilization",
                 "ConsumedWriteCapacityUnits",
                 None,
             )],
-            Kind::Readers => &[
+            DimensionKind::Readers => &[
                 (
                     "RDSReaderAverageCPUUtilization",
                     "CPUUtilization",
@@ -167,12 +171,12 @@ impl Kind {
                     Some("READER"),
                 ),
             ],
-            Kind::Replicas => &[(
+            DimensionKind::Replicas => &[(
                 "ElastiCacheReplicaEngineCPUUtilization",
                 "EngineCPUUtilization",
                 Some("Replica"),
             )],
-            Kind::Shards => &[
+            DimensionKind::Shards => &[
                 (
                     "ElastiCachePrimaryEngineCPUUtilization",
                     "EngineCPUUtilization",

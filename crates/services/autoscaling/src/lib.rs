@@ -7,11 +7,11 @@ mod decide;
 mod dimension;
 mod model;
 
+mod policy_metrics;
 mod region;
 mod resources;
 mod scaler;
 mod schedule;
-mod signals;
 
 pub use api::{AutoScalingService, WithReplicaScaling};
 pub use model::scales_writes;

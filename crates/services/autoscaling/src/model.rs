@@ -5,24 +5,24 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use quorate_wire::frame::Refusal;
+use quorate_wire::frame::ApiCallError;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Record, View, key_of};
 
-use crate::dimension::Scalable;
+use crate::dimension::ScalableCapacity;
 use crate::schedule::next_s;
 
 const ACTIVITIES_MAX: usize = 30;
 /// The id prefix of Quorate's own scalable targets, which tells their ARNs from those of an external auto scaling endpoint.
 pub(crate) const ID_PREFIX: &str = "0d26db";
 
-/// A scalable target. Id in the catalog: [`Scalable::id`].
+/// A scalable target. Id in the catalog: [`ScalableCapacity::id`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Target {
-    pub(crate) of: Scalable,
+pub(crate) struct ScalableTarget {
+    pub(crate) of: ScalableCapacity,
     /// The unique part of the scalable target's ARNs.
     pub(crate) id: String,
     pub(crate) created_at: UnixMillis,
@@ -31,23 +31,23 @@ pub(crate) struct Target {
     /// Whether the minimum or maximum has changed, and the capacity has yet to be brought within them.
     pub(crate) has_new_bounds: bool,
     /// The fields of `SuspendedState` that are true.
-    pub(crate) suspended: BTreeSet<Suspension>,
+    pub(crate) suspended: BTreeSet<SuspendedScaling>,
     pub(crate) tags: BTreeMap<String, String>,
-    pub(crate) policies: BTreeMap<String, Policy>,
-    pub(crate) schedules: BTreeMap<String, Schedule>,
+    pub(crate) policies: BTreeMap<String, ScalingPolicy>,
+    pub(crate) schedules: BTreeMap<String, ScheduledAction>,
     /// The target's scaling activities, newest first.
-    pub(crate) activities: VecDeque<Activity>,
+    pub(crate) activities: VecDeque<ScalingActivity>,
     /// The replica regions of the global table to which this target has been copied.
     pub(crate) copied_to: BTreeSet<RegionName>,
 }
 
-impl Record for Target {
+impl Record for ScalableTarget {
     const TABLE: &'static str = "autoscaling/target";
     const VERSION: u32 = 1;
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Suspension {
+pub(crate) enum SuspendedScaling {
     #[serde(rename = "DynamicScalingInSuspended")]
     In,
     #[serde(rename = "DynamicScalingOutSuspended")]
@@ -57,20 +57,20 @@ pub(crate) enum Suspension {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Policy {
+pub(crate) struct ScalingPolicy {
     pub(crate) created_at: UnixMillis,
-    pub(crate) rule: Rule,
+    pub(crate) rule: PolicyConfiguration,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Rule {
-    Tracking(Tracking),
-    Steps(Steps),
+pub(crate) enum PolicyConfiguration {
+    Tracking(TargetTrackingConfig),
+    Steps(StepScalingConfig),
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct Tracking {
+pub(crate) struct TargetTrackingConfig {
     pub(crate) target_value: f64,
     pub(crate) predefined_metric_specification: Option<Value>,
     pub(crate) customized_metric_specification: Option<Value>,
@@ -81,16 +81,16 @@ pub(crate) struct Tracking {
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct Steps {
-    pub(crate) adjustment_type: Adjustment,
-    pub(crate) step_adjustments: Vec<Step>,
+pub(crate) struct StepScalingConfig {
+    pub(crate) adjustment_type: AdjustmentType,
+    pub(crate) step_adjustments: Vec<StepAdjustment>,
     pub(crate) min_adjustment_magnitude: Option<u32>,
     pub(crate) cooldown: Option<u32>,
-    pub(crate) metric_aggregation_type: Option<Aggregation>,
+    pub(crate) metric_aggregation_type: Option<MetricAggregation>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Adjustment {
+pub(crate) enum AdjustmentType {
     #[serde(rename = "ChangeInCapacity")]
     Change,
     #[serde(rename = "PercentChangeInCapacity")]
@@ -100,7 +100,7 @@ pub(crate) enum Adjustment {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Aggregation {
+pub(crate) enum MetricAggregation {
     Average,
     Minimum,
     Maximum,
@@ -108,32 +108,32 @@ pub(crate) enum Aggregation {
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct Step {
+pub(crate) struct StepAdjustment {
     metric_interval_lower_bound: Option<f64>,
     metric_interval_upper_bound: Option<f64>,
     pub(crate) scaling_adjustment: i32,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Schedule {
+pub(crate) struct ScheduledAction {
     pub(crate) created_at: UnixMillis,
     pub(crate) expression: String,
     pub(crate) zone: Option<String>,
     pub(crate) start_s: Option<u64>,
     pub(crate) end_s: Option<u64>,
-    pub(crate) bounds: Bounds,
+    pub(crate) bounds: CapacityBounds,
     pub(crate) next_s: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct Bounds {
+pub(crate) struct CapacityBounds {
     pub(crate) min_capacity: Option<u32>,
     pub(crate) max_capacity: Option<u32>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Activity {
+pub(crate) struct ScalingActivity {
     pub(crate) id: String,
     pub(crate) cause: String,
     pub(crate) from: u32,
@@ -141,12 +141,12 @@ pub(crate) struct Activity {
     pub(crate) started_at: UnixMillis,
     /// When the activity's status was set, or a gateway last claimed the activity.
     pub(crate) changed_at: UnixMillis,
-    pub(crate) status: Status,
+    pub(crate) status: ActivityStatus,
     pub(crate) message: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Status {
+pub(crate) enum ActivityStatus {
     /// The scaled resource's service has not accepted the capacity change yet, as far as is known.
     Pending,
     InProgress,
@@ -156,9 +156,9 @@ pub(crate) enum Status {
     Failed,
 }
 
-impl Target {
-    pub(crate) fn new(of: Scalable, min: u32, max: u32) -> Target {
-        Target {
+impl ScalableTarget {
+    pub(crate) fn new(of: ScalableCapacity, min: u32, max: u32) -> ScalableTarget {
+        ScalableTarget {
             of,
             id: format!("{ID_PREFIX}{:030x}", rand::random::<u128>() >> 8),
             created_at: UnixMillis::now(),
@@ -174,7 +174,7 @@ impl Target {
         }
     }
 
-    pub(crate) fn open_activity(&self) -> Option<&Activity> {
+    pub(crate) fn open_activity(&self) -> Option<&ScalingActivity> {
         self.activities
             .front()
             .filter(|activity| activity.is_open())
@@ -182,34 +182,42 @@ impl Target {
 
     pub(crate) fn begin(&mut self, from: u32, to: u32, cause: String, now: UnixMillis) {
         let id = format!("{:032x}", rand::random::<u128>());
-        self.activities.push_front(Activity {
+        self.activities.push_front(ScalingActivity {
             id,
             cause,
             from,
             to,
             started_at: now,
             changed_at: now,
-            status: Status::Pending,
+            status: ActivityStatus::Pending,
             message: None,
         });
         self.activities.truncate(ACTIVITIES_MAX);
     }
 
     /// Sets the status of this scalable target's newest scaling activity.
-    pub(crate) fn set_status(&mut self, status: Status, message: Option<String>, now: UnixMillis) {
+    pub(crate) fn set_status(
+        &mut self,
+        status: ActivityStatus,
+        message: Option<String>,
+        now: UnixMillis,
+    ) {
         if let Some(activity) = self.activities.front_mut() {
             (activity.status, activity.message, activity.changed_at) = (status, message, now);
         }
     }
 }
 
-impl Activity {
+impl ScalingActivity {
     pub(crate) fn is_open(&self) -> bool {
-        matches!(self.status, Status::Pending | Status::InProgress)
+        matches!(
+            self.status,
+            ActivityStatus::Pending | ActivityStatus::InProgress
+        )
     }
 }
 
-impl Step {
+impl StepAdjustment {
     pub(crate) fn interval(&self) -> (f64, f64) {
         (
             self.metric_interval_lower_bound
@@ -219,8 +227,8 @@ impl Step {
     }
 }
 
-impl Schedule {
-    pub(crate) fn plan_after(&mut self, after_s: u64) -> Result<(), Refusal> {
+impl ScheduledAction {
+    pub(crate) fn plan_after(&mut self, after_s: u64) -> Result<(), ApiCallError> {
         let next = next_s(
             &self.expression,
             self.zone.as_deref(),
@@ -235,8 +243,8 @@ impl Schedule {
 /// Whether the write throughput of a table, or of one of its indexes, is a scalable target.
 #[must_use]
 pub fn scales_writes(view: &View, table: &str, index: Option<&str>) -> bool {
-    Scalable::of_table(table, index, "Write")
-        .is_ok_and(|of| view.entry(&key_of::<Target>(&of.id())).is_some())
+    ScalableCapacity::of_table(table, index, "Write")
+        .is_ok_and(|of| view.entry(&key_of::<ScalableTarget>(&of.id())).is_some())
 }
 
 #[cfg(test)]
@@ -285,8 +293,11 @@ mod tests {
             "suspended": ["DynamicScalingInSuspended", "DynamicScalingOutSuspended", "ScheduledScalingSuspended"],
             "policies": policies, "schedules": {"daily": schedule}, "activities": activities, "copied_to": ["eu-west-1"],
         });
-        assert_eq!((Target::TABLE, Target::VERSION), ("autoscaling/target", 1));
-        let target = Target::deserialize(&stored).unwrap();
+        assert_eq!(
+            (ScalableTarget::TABLE, ScalableTarget::VERSION),
+            ("autoscaling/target", 1)
+        );
+        let target = ScalableTarget::deserialize(&stored).unwrap();
         assert!(target.id.starts_with(ID_PREFIX));
         assert_eq!(json!(target), stored);
     }
@@ -303,7 +314,7 @@ mod tests {
         ];
         for (dimension, resource, id, kind) in cases {
             let (namespace, _) = dimension.split_once(':').unwrap();
-            let of = Scalable::new(namespace, resource, dimension).unwrap();
+            let of = ScalableCapacity::new(namespace, resource, dimension).unwrap();
             assert_eq!(of.id(), format!("{dimension}/{id}"));
             assert_eq!(json!(of.kind), kind);
         }

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use quorate_base::{AccountId, RegionName};
 use quorate_control::Catalog;
-use quorate_wire::client::Client;
-use quorate_wire::frame::Refusal;
-use quorate_wire::service::Service;
+use quorate_wire::client::InProcessClient;
+use quorate_wire::frame::ApiCallError;
+use quorate_wire::service::AwsService;
 
-use crate::model::Target;
+use crate::model::ScalableTarget;
 
 /// The parts of one region that the service needs.
 pub struct ScalingRegion {
@@ -19,7 +19,7 @@ pub struct ScalingRegion {
     /// The region's catalog.
     pub catalog: Catalog,
     /// RDS, ElastiCache, DynamoDB and CloudWatch.
-    pub apis: Vec<Arc<dyn Service>>,
+    pub apis: Vec<Arc<dyn AwsService>>,
     /// The seconds that count as a minute for auto scaling. Tests shorten it.
     pub minute_s: u64,
     /// The delay in seconds after the end of a minute until that minute's CloudWatch metrics can be read.
@@ -30,15 +30,15 @@ impl ScalingRegion {
     pub(crate) fn among<'a>(
         regions: &'a [ScalingRegion],
         name: &str,
-    ) -> Result<&'a ScalingRegion, Refusal> {
+    ) -> Result<&'a ScalingRegion, ApiCallError> {
         let found = regions.iter().find(|region| region.name.as_str() == name);
         found.ok_or_else(|| {
-            Refusal::Invalid(format!("This gateway does not serve the region {name}."))
+            ApiCallError::Invalid(format!("This gateway does not serve the region {name}."))
         })
     }
 
-    pub(crate) fn client(&self) -> Client<'_> {
-        Client {
+    pub(crate) fn client(&self) -> InProcessClient<'_> {
+        InProcessClient {
             services: &self.apis,
             region: &self.name,
             account: &self.account,
@@ -52,25 +52,25 @@ impl ScalingRegion {
             * self.minute_s
     }
 
-    pub(crate) fn target_arn(&self, target: &Target) -> String {
+    pub(crate) fn target_arn(&self, target: &ScalableTarget) -> String {
         format!(
             "arn:aws:application-autoscaling:{}:{}:scalable-target/{}",
             self.name, self.account, target.id
         )
     }
 
-    pub(crate) fn policy_arn(&self, target: &Target, name: &str) -> String {
+    pub(crate) fn policy_arn(&self, target: &ScalableTarget, name: &str) -> String {
         format!("{}:policyName/{name}", self.arn_in(target, "scalingPolicy"))
     }
 
-    pub(crate) fn schedule_arn(&self, target: &Target, name: &str) -> String {
+    pub(crate) fn schedule_arn(&self, target: &ScalableTarget, name: &str) -> String {
         format!(
             "{}:scheduledActionName/{name}",
             self.arn_in(target, "scheduledAction")
         )
     }
 
-    fn arn_in(&self, Target { id, of, .. }: &Target, kind: &str) -> String {
+    fn arn_in(&self, ScalableTarget { id, of, .. }: &ScalableTarget, kind: &str) -> String {
         format!(
             "arn:aws:autoscaling:{}:{}:{kind}:{id}:resource/{}/{}",
             self.name,
@@ -81,7 +81,7 @@ impl ScalingRegion {
     }
 
     /// The role ARN that is reported for a scalable target. AWS uses its service-linked role, whichever role a request names.
-    pub(crate) fn role_arn(&self, target: &Target) -> String {
+    pub(crate) fn role_arn(&self, target: &ScalableTarget) -> String {
         let account = &self.account;
         let namespace = target.of.namespace();
         let resource = match namespace {

@@ -1,26 +1,26 @@
 //! Reads and sets the capacity of a resource through its service's API.
 
-use quorate_wire::frame::{Refusal, require};
+use quorate_wire::frame::{ApiCallError, require};
 use serde_json::{Value, json};
 
-use quorate_wire::client::{CACHES, Client, RDS, Refused, at, text, texts};
+use quorate_wire::client::{CACHES, InProcessClient, RDS, ServiceErrorResponse, at, text, texts};
 
-use crate::decide::Capacity;
-use crate::dimension::{Kind, Scalable};
-use crate::model::Activity;
+use crate::decide::CurrentCapacity;
+use crate::dimension::{DimensionKind, ScalableCapacity};
+use crate::model::ScalingActivity;
 
 /// The name prefix of readers that auto scaling adds. As at AWS, only readers with such names are ever removed.
 const OWN_READER: &str = "application-autoscaling-";
 
-pub(crate) struct Resource {
-    pub(crate) capacity: Capacity,
+pub(crate) struct ScaledResource {
+    pub(crate) capacity: CurrentCapacity,
     /// The other regions in which the resource has replicas, if it is a DynamoDB global table.
     pub(crate) replicas: Vec<String>,
-    parts: Parts,
+    parts: ResourceDetails,
 }
 
 /// The data, specific to a resource's service, that auto scaling needs to change its capacity.
-enum Parts {
+enum ResourceDetails {
     Table {
         units: Value,
     },
@@ -33,31 +33,39 @@ enum Parts {
     },
 }
 
-/// Describes a scalable resource. `Refusal::Invalid` means that the resource does not exist, or cannot scale as it is.
-pub(crate) async fn describe(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal> {
+/// Describes a scalable resource. `ApiCallError::Invalid` means that the resource does not exist, or cannot scale as it is.
+pub(crate) async fn describe(
+    client: &InProcessClient<'_>,
+    of: &ScalableCapacity,
+) -> Result<ScaledResource, ApiCallError> {
     let described = match of.kind {
-        Kind::Reads | Kind::Writes => table(client, of).await,
-        Kind::Readers => cluster(client, of).await,
-        Kind::Replicas | Kind::Shards => group(client, of).await,
+        DimensionKind::Reads | DimensionKind::Writes => table(client, of).await,
+        DimensionKind::Readers => cluster(client, of).await,
+        DimensionKind::Replicas | DimensionKind::Shards => group(client, of).await,
     };
     described.map_err(|error| match error {
-        Refusal::Service(refused) if refused.status.is_client_error() => Refusal::Invalid(format!(
-            "The scalable resource {} does not exist. {refused}",
-            of.resource
-        )),
+        ApiCallError::Service(refused) if refused.status.is_client_error() => {
+            ApiCallError::Invalid(format!(
+                "The scalable resource {} does not exist. {refused}",
+                of.resource
+            ))
+        }
         other => other,
     })
 }
 
-fn units_name(kind: Kind) -> &'static str {
-    if kind == Kind::Reads {
+fn units_name(kind: DimensionKind) -> &'static str {
+    if kind == DimensionKind::Reads {
         "ReadCapacityUnits"
     } else {
         "WriteCapacityUnits"
     }
 }
 
-async fn table(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal> {
+async fn table(
+    client: &InProcessClient<'_>,
+    of: &ScalableCapacity,
+) -> Result<ScaledResource, ApiCallError> {
     let table = client
         .dynamodb("DescribeTable", json!({ "TableName": of.name() }))
         .await?["Table"]
@@ -72,10 +80,10 @@ async fn table(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal> 
         ),
     };
     let owner = owner.ok_or_else(|| {
-        Refusal::Invalid(format!("DynamoDB index does not exist: {}", of.resource))
+        ApiCallError::Invalid(format!("DynamoDB index does not exist: {}", of.resource))
     })?;
     let units = Value::from_iter(
-        [Kind::Reads, Kind::Writes]
+        [DimensionKind::Reads, DimensionKind::Writes]
             .map(units_name)
             .map(|name| (name, owner["ProvisionedThroughput"][name].clone())),
     );
@@ -85,19 +93,22 @@ async fn table(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal> 
             .into()
     })?;
     let is_active = table["TableStatus"] == "ACTIVE" && owner[status] == "ACTIVE";
-    Ok(Resource {
-        capacity: Capacity {
+    Ok(ScaledResource {
+        capacity: CurrentCapacity {
             present,
             floor: 1,
             takes_changes: is_active,
             is_ready: is_active,
         },
         replicas: texts(&table, "Replicas.RegionName"),
-        parts: Parts::Table { units },
+        parts: ResourceDetails::Table { units },
     })
 }
 
-async fn cluster(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal> {
+async fn cluster(
+    client: &InProcessClient<'_>,
+    of: &ScalableCapacity,
+) -> Result<ScaledResource, ApiCallError> {
     let cluster = client
         .query(
             RDS,
@@ -136,19 +147,22 @@ async fn cluster(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal
     );
     let takes_changes =
         text(&cluster, "DBCluster.Status") == "available" && status(&writer) == "available";
-    Ok(Resource {
-        capacity: Capacity {
+    Ok(ScaledResource {
+        capacity: CurrentCapacity {
             present: readers.len() as u32,
             floor: (readers.len() - removable.len()) as u32,
             takes_changes,
             is_ready,
         },
         replicas: Vec::new(),
-        parts: Parts::Cluster { writer, removable },
+        parts: ResourceDetails::Cluster { writer, removable },
     })
 }
 
-async fn group(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal> {
+async fn group(
+    client: &InProcessClient<'_>,
+    of: &ScalableCapacity,
+) -> Result<ScaledResource, ApiCallError> {
     let group = client
         .query(
             CACHES,
@@ -165,21 +179,21 @@ async fn group(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal> 
         .iter()
         .map(|shard| at(shard, "NodeGroupMembers.NodeGroupMember").len())
         .max();
-    let present = if of.kind == Kind::Shards {
+    let present = if of.kind == DimensionKind::Shards {
         shards.len()
     } else {
         members.unwrap_or(0).saturating_sub(1)
     };
     let is_available = text(&group, "ReplicationGroup.Status") == "available";
-    Ok(Resource {
-        capacity: Capacity {
+    Ok(ScaledResource {
+        capacity: CurrentCapacity {
             present: present as u32,
             floor: 0,
             takes_changes: is_available,
             is_ready: is_available,
         },
         replicas: Vec::new(),
-        parts: Parts::Group {
+        parts: ResourceDetails::Group {
             shards: shards
                 .iter()
                 .map(|shard| text(shard, "NodeGroupId"))
@@ -188,18 +202,18 @@ async fn group(client: &Client<'_>, of: &Scalable) -> Result<Resource, Refusal> 
     })
 }
 
-impl Resource {
+impl ScaledResource {
     /// Calls the resource's service to set the capacity that a scaling activity wants.
     pub(crate) async fn change(
         self,
-        client: &Client<'_>,
-        of: &Scalable,
-        activity: &Activity,
-    ) -> Result<(), Refused> {
+        client: &InProcessClient<'_>,
+        of: &ScalableCapacity,
+        activity: &ScalingActivity,
+    ) -> Result<(), ServiceErrorResponse> {
         let present = self.capacity.present;
         let to = activity.to;
         match self.parts {
-            Parts::Table { mut units } => {
+            ResourceDetails::Table { mut units } => {
                 units[units_name(of.kind)] = json!(to);
                 let mut request = match of.index() {
                     None => json!({ "ProvisionedThroughput": units }),
@@ -210,7 +224,7 @@ impl Resource {
                 request["TableName"] = json!(of.name());
                 client.dynamodb("UpdateTable", request).await?;
             }
-            Parts::Cluster { writer, removable } => {
+            ResourceDetails::Cluster { writer, removable } => {
                 for number in present..to {
                     // Derive the new Aurora reader's name from the scaling activity's id. If a second gateway runs the same
                     // activity, RDS then refuses its request as a duplicate.
@@ -228,9 +242,11 @@ impl Resource {
                         .await?;
                 }
             }
-            Parts::Group { shards } => {
+            ResourceDetails::Group { shards } => {
                 let (action, member) = match of.kind {
-                    Kind::Shards => ("ModifyReplicationGroupShardConfiguration", "NodeGroupCount"),
+                    DimensionKind::Shards => {
+                        ("ModifyReplicationGroupShardConfiguration", "NodeGroupCount")
+                    }
                     _ if to > present => ("IncreaseReplicaCount", "NewReplicaCount"),
                     _ => ("DecreaseReplicaCount", "NewReplicaCount"),
                 };
@@ -243,7 +259,7 @@ impl Resource {
                     ("ApplyImmediately", "true"),
                     (member, &count),
                 ];
-                if of.kind == Kind::Shards && to < present {
+                if of.kind == DimensionKind::Shards && to < present {
                     parameters.extend(
                         names
                             .iter()
@@ -259,11 +275,11 @@ impl Resource {
 }
 
 async fn add_reader(
-    client: &Client<'_>,
-    of: &Scalable,
+    client: &InProcessClient<'_>,
+    of: &ScalableCapacity,
     writer: &Value,
     name: &str,
-) -> Result<Value, Refused> {
+) -> Result<Value, ServiceErrorResponse> {
     let parameters = [
         ("DBInstanceIdentifier", name),
         ("DBClusterIdentifier", of.name()),

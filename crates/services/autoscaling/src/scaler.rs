@@ -8,16 +8,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use quorate_wire::frame::Refusal;
+use quorate_wire::frame::ApiCallError;
 
 use quorate_base::UnixMillis;
-use quorate_control::{Contested, Stored, Txn};
+use quorate_control::{MaybeConflict, StoredRecord, Txn};
 
 use crate::decide::{apply_schedules, decide_change, decide_status};
-use crate::model::{Status, Target};
+use crate::model::{ActivityStatus, ScalableTarget};
+use crate::policy_metrics::wishes;
 use crate::region::ScalingRegion;
-use crate::resources::{Resource, describe};
-use crate::signals::wishes;
+use crate::resources::{ScaledResource, describe};
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
 const AT_ONCE_MAX: usize = 8;
@@ -30,7 +30,7 @@ pub(crate) async fn scale(regions: Arc<[ScalingRegion]>, own: usize) {
         tokio::time::sleep(POLL_EVERY).await;
         let is_new_minute = std::mem::replace(&mut minute_s, region.measured_until_s()) != minute_s;
         let now_s = UnixMillis::now().seconds();
-        let is_due = |target: &Target| {
+        let is_due = |target: &ScalableTarget| {
             let is_scheduled = target
                 .schedules
                 .values()
@@ -41,7 +41,7 @@ pub(crate) async fn scale(regions: Arc<[ScalingRegion]>, own: usize) {
                 || target.open_activity().is_some()
         };
         // Process one resource's scalable targets one at a time, because a single call sets both a table's read and write capacity.
-        let mut by_resource: BTreeMap<String, Vec<Stored<Target>>> = BTreeMap::new();
+        let mut by_resource: BTreeMap<String, Vec<StoredRecord<ScalableTarget>>> = BTreeMap::new();
         match region.catalog.view().select(is_due) {
             Ok(due) => due.into_iter().for_each(|stored| {
                 by_resource
@@ -61,7 +61,7 @@ pub(crate) async fn scale(regions: Arc<[ScalingRegion]>, own: usize) {
 async fn inspect_each(
     regions: &[ScalingRegion],
     region: &ScalingRegion,
-    targets: Vec<Stored<Target>>,
+    targets: Vec<StoredRecord<ScalableTarget>>,
 ) {
     for stored in targets {
         // Ignore a write conflict: it means that another gateway has done the work.
@@ -76,8 +76,8 @@ async fn inspect_each(
 async fn poll(
     regions: &[ScalingRegion],
     region: &ScalingRegion,
-    stored: &Stored<Target>,
-) -> Result<(), Refusal> {
+    stored: &StoredRecord<ScalableTarget>,
+) -> Result<(), ApiCallError> {
     let mut target = stored.record.clone();
     apply_schedules(&mut target, UnixMillis::now().seconds())?;
     let claimed = match describe(&region.client(), &target.of).await {
@@ -88,10 +88,10 @@ async fn poll(
                 .then_some(resource)
         }
         // As at AWS, a scalable target outlives its resource.
-        Err(Refusal::Invalid(why)) => {
+        Err(ApiCallError::Invalid(why)) => {
             target.has_new_bounds = false;
             if target.open_activity().is_some() {
-                target.set_status(Status::Failed, Some(why), UnixMillis::now());
+                target.set_status(ActivityStatus::Failed, Some(why), UnixMillis::now());
             }
             None
         }
@@ -112,9 +112,9 @@ async fn poll(
 /// Finishes or begins a scaling activity of a scalable target. Returns true if this gateway must execute the capacity change.
 async fn advance(
     region: &ScalingRegion,
-    target: &mut Target,
-    resource: &Resource,
-) -> Result<bool, Refusal> {
+    target: &mut ScalableTarget,
+    resource: &ScaledResource,
+) -> Result<bool, ApiCallError> {
     let capacity = resource.capacity;
     let now = UnixMillis::now();
     if let Some(activity) = target.open_activity() {
@@ -131,7 +131,7 @@ async fn advance(
             }
         );
         target.set_status(status, Some(message), now);
-        return Ok(status == Status::Pending);
+        return Ok(status == ActivityStatus::Pending);
     }
     if !capacity.takes_changes {
         return Ok(false);
@@ -156,9 +156,9 @@ async fn advance(
 
 async fn carry_out(
     region: &ScalingRegion,
-    target: &Target,
-    resource: Resource,
-) -> Result<(), Refusal> {
+    target: &ScalableTarget,
+    resource: ScaledResource,
+) -> Result<(), ApiCallError> {
     let activity = &target.activities[0];
     tracing::info!(
         target = target.of.id(),
@@ -171,7 +171,7 @@ async fn carry_out(
         .change(&region.client(), &target.of, activity)
         .await
     {
-        Ok(()) => (Status::InProgress, None),
+        Ok(()) => (ActivityStatus::InProgress, None),
         Err(refused) => {
             let passes = refused.status.is_server_error()
                 || ["State", "InUse", "AlreadyExists"]
@@ -179,15 +179,15 @@ async fn carry_out(
                     .any(|word| refused.code.contains(word));
             (
                 if passes {
-                    Status::Pending
+                    ActivityStatus::Pending
                 } else {
-                    Status::Failed
+                    ActivityStatus::Failed
                 },
                 Some(refused.to_string()),
             )
         }
     };
-    let note = |newest: &mut Target| {
+    let note = |newest: &mut ScalableTarget| {
         let is_still_ours = newest.open_activity() == Some(activity);
         newest.set_status(status, message.clone(), UnixMillis::now());
         is_still_ours
@@ -200,9 +200,9 @@ async fn carry_out(
 async fn copy_to_replicas(
     regions: &[ScalingRegion],
     own: &ScalingRegion,
-    target: &mut Target,
+    target: &mut ScalableTarget,
     replicas: &[String],
-) -> Result<(), Refusal> {
+) -> Result<(), ApiCallError> {
     target
         .copied_to
         .retain(|name| replicas.contains(&name.to_string()));
@@ -215,15 +215,15 @@ async fn copy_to_replicas(
             || other
                 .catalog
                 .view()
-                .read::<Target>(&target.of.id())?
+                .read::<ScalableTarget>(&target.of.id())?
                 .is_some()
         {
             continue;
         }
-        let copy = Target {
+        let copy = ScalableTarget {
             policies: target.policies.clone(),
             copied_to: [own.name.clone()].into(),
-            ..Target::new(target.of.clone(), target.min, target.max)
+            ..ScalableTarget::new(target.of.clone(), target.min, target.max)
         };
         // An unreachable region must not keep this one from scaling.
         if let Err(error) = other

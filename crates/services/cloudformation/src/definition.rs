@@ -7,12 +7,12 @@ use quorate_templates::transforms::{
     evaluate_early, has_untranslated, translate_simple_tables, unroll_loops,
 };
 use quorate_templates::value::{children_mut, fields, items, merge, take, text};
-use quorate_templates::{Environment, TEMPLATE_BYTES_MAX, Template, bind_parameters, parse};
+use quorate_templates::{ExpressionInputs, TEMPLATE_BYTES_MAX, Template, bind_parameters, parse};
 use serde_json::Value;
 
-use crate::error::{Failure, Result, failed};
-use crate::model::{Definition, Stack};
-use crate::references::ssm_value;
+use crate::dynamic_references::ssm_value;
+use crate::error::{Result, StackError, failed};
+use crate::model::{Stack, StackDefinition};
 use crate::region::StackRegion;
 use crate::sam;
 
@@ -62,8 +62,8 @@ pub(crate) async fn prepare(
     region: &StackRegion,
     client: &Client,
     stack: &Stack,
-    mut definition: Definition,
-) -> Result<Definition> {
+    mut definition: StackDefinition,
+) -> Result<StackDefinition> {
     let document = parse(&definition.body)?;
     Template::check_form(&document)?;
     definition.parameters = bind_parameters(&document, definition.parameters)?;
@@ -71,7 +71,7 @@ pub(crate) async fn prepare(
         .filter(|(_, declared)| text(&declared["Type"]).starts_with("AWS::SSM::Parameter::Value"))
     {
         let value = match ssm_value(client, &definition.parameters[name], false).await {
-            Err(Failure::Api(error))
+            Err(StackError::Api(error))
                 if region.skips_other_types
                     && (error.is_not_found() || !client.endpoints.forwards("ssm")) =>
             {
@@ -102,7 +102,7 @@ pub(crate) async fn prepare(
     Ok(definition)
 }
 
-async fn translate_sam(region: &StackRegion, definition: &mut Definition) -> Result<()> {
+async fn translate_sam(region: &StackRegion, definition: &mut StackDefinition) -> Result<()> {
     if has_untranslated(&definition.document) {
         match sam::translate(region, definition).await? {
             Some(translated) => definition.document = translated,
@@ -121,7 +121,7 @@ async fn translate_sam(region: &StackRegion, definition: &mut Definition) -> Res
 async fn with_includes(
     client: &Client,
     document: &Value,
-    environment: &Environment,
+    environment: &ExpressionInputs,
 ) -> Result<Value> {
     let mut whole = document.clone();
     let mut waiting = vec![&mut whole];

@@ -6,14 +6,14 @@ use futures_util::{StreamExt, stream};
 use quorate_base::UnixMillis;
 use quorate_control::{Record, Txn};
 use quorate_sdk::Client;
-use quorate_templates::types::{Comparison, ResourceType};
+use quorate_templates::types::{DriftComparison, ResourceType};
 use quorate_templates::value::{fields, set, take};
 use serde::{Deserialize, Serialize};
 
+use crate::dynamic_references::has_secret_reference;
 use crate::error::Result;
-use crate::model::{Resource, Stack};
-use crate::reading::read_live;
-use crate::references::has_secret_reference;
+use crate::model::{Stack, StackResource};
+use crate::read_resources::read_live;
 
 const READS_AT_ONCE: usize = 8;
 
@@ -24,7 +24,7 @@ pub(crate) struct ResourceDrift {
     pub(crate) resource: String,
     pub(crate) at: UnixMillis,
     /// None if the resource is deleted.
-    pub(crate) comparison: Option<Comparison>,
+    pub(crate) comparison: Option<DriftComparison>,
 }
 
 /// One check of a whole stack. Id in the catalog: its stack's id, a slash and a UUID.
@@ -47,7 +47,7 @@ impl Record for DriftDetection {
 }
 
 impl ResourceDrift {
-    pub(crate) fn id(stack: &Stack, resource: &Resource) -> String {
+    pub(crate) fn id(stack: &Stack, resource: &StackResource) -> String {
         format!("{}/{}", stack.id(), resource.logical_id)
     }
 
@@ -60,7 +60,10 @@ impl ResourceDrift {
     }
 
     /// Checks one resource. None if its type cannot be read, or the stack has not created it.
-    pub(crate) async fn of(client: &Client, resource: &Resource) -> Result<Option<ResourceDrift>> {
+    pub(crate) async fn of(
+        client: &Client,
+        resource: &StackResource,
+    ) -> Result<Option<ResourceDrift>> {
         let own = ResourceType::named(&resource.deployed.kind);
         let is_readable =
             |own: &&ResourceType| own.reading(&resource.identity, &resource.wanted).is_some();
@@ -104,9 +107,9 @@ impl DriftDetection {
     pub(crate) async fn run(
         client: &Client,
         stack: &Stack,
-        resources: Vec<Resource>,
+        resources: Vec<StackResource>,
     ) -> Result<(DriftDetection, Txn)> {
-        let check = |resource: Resource| async move {
+        let check = |resource: StackResource| async move {
             (ResourceDrift::of(client, &resource).await, resource)
         };
         let mut outcomes = stream::iter(resources).map(check).buffered(READS_AT_ONCE);

@@ -3,12 +3,12 @@
 use quorate_control::CatalogError;
 use quorate_sdk::ApiError;
 use quorate_templates::TemplateError;
-use quorate_wire::frame::Refusal;
+use quorate_wire::frame::ApiCallError;
 
-pub(crate) type Result<T, E = Failure> = std::result::Result<T, E>;
+pub(crate) type Result<T, E = StackError> = std::result::Result<T, E>;
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Failure {
+pub(crate) enum StackError {
     /// A catalog operation failed. The CloudFormation stack's background job then restarts from its records in the catalog.
     #[error(transparent)]
     Catalog(#[from] CatalogError),
@@ -18,24 +18,24 @@ pub(crate) enum Failure {
     Template(#[from] TemplateError),
 }
 
-pub(crate) fn failed(why: impl ToString) -> Failure {
+pub(crate) fn failed(why: impl ToString) -> StackError {
     TemplateError(why.to_string()).into()
 }
 
-impl Failure {
+impl StackError {
     /// The failure's reason, for the stack's status. An error if the catalog only interrupted the work.
     pub(crate) fn reason(self) -> Result<String, CatalogError> {
         match self {
-            Failure::Catalog(error) => Err(error),
+            StackError::Catalog(error) => Err(error),
             other => Ok(other.to_string()),
         }
     }
 }
 
-impl From<Failure> for Refusal {
-    fn from(failure: Failure) -> Refusal {
+impl From<StackError> for ApiCallError {
+    fn from(failure: StackError) -> ApiCallError {
         failure
             .reason()
-            .map_or_else(Refusal::from, Refusal::Invalid)
+            .map_or_else(ApiCallError::from, ApiCallError::Invalid)
     }
 }

@@ -5,10 +5,10 @@
 mod api;
 mod definition;
 mod drift;
+mod dynamic_references;
 mod error;
 mod model;
-mod reading;
-mod references;
+mod read_resources;
 mod region;
 mod run;
 mod sam;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Record, Stored, Txn, View};
-use quorate_sdk::Actor;
-use quorate_templates::types::{Identity, SettingValues, Step};
-use quorate_templates::{Attributes, Change, Deployed, Output, REF};
+use quorate_control::{CatalogError, Record, StoredRecord, Txn, View};
+use quorate_sdk::CallerIdentity;
+use quorate_templates::types::{DeploymentStep, ResourceIdentity, SettingValues};
+use quorate_templates::{DeployedResource, REF, ResourceAttributes, ResourceChange, StackOutput};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -16,12 +16,12 @@ pub(crate) const STACK_TYPE: &str = "AWS::CloudFormation::Stack";
 pub(crate) const NOT_ROLLED_BACK: &str = "Not rolled back";
 
 /// The identifiers of existing resources that a stack takes over, by their logical ids.
-pub(crate) type Imports = BTreeMap<String, String>;
+pub(crate) type ResourceImports = BTreeMap<String, String>;
 
 /// The status of a stack or a resource. `CreateSkipped` is not AWS's.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-pub(crate) enum Status {
+pub(crate) enum StackStatus {
     #[default]
     ReviewInProgress,
     CreateInProgress,
@@ -45,10 +45,10 @@ pub(crate) enum Status {
     DeleteSkipped,
 }
 
-impl Status {
+impl StackStatus {
     /// The status that the API shows. An import is stored as a creation or an update, so that earlier versions can read it.
     pub(crate) fn reported(self, is_import: bool) -> String {
-        use Status::*;
+        use StackStatus::*;
         String::from(match self {
             _ if !is_import => return self.to_string(),
             CreateInProgress | UpdateInProgress | UpdateCompleteCleanupInProgress => {
@@ -67,8 +67,8 @@ impl Status {
     pub(crate) fn is_cleanup(self) -> bool {
         matches!(
             self,
-            Status::UpdateCompleteCleanupInProgress
-                | Status::UpdateRollbackCompleteCleanupInProgress
+            StackStatus::UpdateCompleteCleanupInProgress
+                | StackStatus::UpdateRollbackCompleteCleanupInProgress
         )
     }
 
@@ -76,16 +76,16 @@ impl Status {
         self.is_cleanup()
             || matches!(
                 self,
-                Status::CreateInProgress
-                    | Status::RollbackInProgress
-                    | Status::UpdateInProgress
-                    | Status::UpdateRollbackInProgress
-                    | Status::DeleteInProgress
+                StackStatus::CreateInProgress
+                    | StackStatus::RollbackInProgress
+                    | StackStatus::UpdateInProgress
+                    | StackStatus::UpdateRollbackInProgress
+                    | StackStatus::DeleteInProgress
             )
     }
 }
 
-impl std::fmt::Display for Status {
+impl std::fmt::Display for StackStatus {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(json!(self).as_str().unwrap_or_default())
     }
@@ -102,9 +102,9 @@ pub(crate) enum OnFailure {
 
 /// A stack's last creation, update or deletion.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Operation {
+pub(crate) struct StackOperation {
     pub(crate) id: String,
-    pub(crate) actor: Actor,
+    pub(crate) actor: CallerIdentity,
     pub(crate) token: Option<String>,
     pub(crate) change_set: Option<String>,
     pub(crate) on_failure: OnFailure,
@@ -121,7 +121,7 @@ pub(crate) struct Operation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) policy: Option<String>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) imports: Imports,
+    pub(crate) imports: ResourceImports,
     /// Whether a change set of the type `IMPORT` began the operation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_import: bool,
@@ -133,18 +133,18 @@ pub(crate) struct Stack {
     pub(crate) arn: String,
     /// The ARNs of the stacks that this stack is nested in, the root first.
     pub(crate) ancestors: Vec<String>,
-    pub(crate) status: Status,
+    pub(crate) status: StackStatus,
     pub(crate) reason: Option<String>,
     pub(crate) created_at: UnixMillis,
     pub(crate) updated_at: Option<UnixMillis>,
     pub(crate) deleted_at: Option<UnixMillis>,
     pub(crate) is_protected: bool,
-    pub(crate) operation: Operation,
+    pub(crate) operation: StackOperation,
     /// The id of the template and parameters (definition) that the stack has, or is being updated to.
     pub(crate) definition: String,
     /// The id of the template and parameters (definition) that a rollback returns to.
     pub(crate) stable_definition: Option<String>,
-    pub(crate) outputs: Vec<Output>,
+    pub(crate) outputs: Vec<StackOutput>,
     pub(crate) imports: BTreeSet<String>,
     /// In test mode, the region that the stack's creator has named, if this one stands in for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -163,8 +163,8 @@ impl Stack {
     }
 
     /// Whether the present update, or its rollback, has changed a resource.
-    pub(crate) fn has_just_updated(&self, resource: &Resource) -> bool {
-        resource.status == Status::UpdateComplete
+    pub(crate) fn has_just_updated(&self, resource: &StackResource) -> bool {
+        resource.status == StackStatus::UpdateComplete
             && self.updated_at.is_some_and(|at| resource.changed_at >= at)
     }
 
@@ -179,7 +179,10 @@ impl Stack {
     }
 
     /// The stack's catalog records of type `R`.
-    pub(crate) fn records<R: Record>(&self, view: &View) -> Result<Vec<Stored<R>>, CatalogError> {
+    pub(crate) fn records<R: Record>(
+        &self,
+        view: &View,
+    ) -> Result<Vec<StoredRecord<R>>, CatalogError> {
         Ok(view.table::<R>()?.with_prefix(self.id()).cloned().collect())
     }
 
@@ -187,19 +190,19 @@ impl Stack {
     /// guards against concurrent changes.
     pub(crate) fn enter(
         &mut self,
-        status: Status,
+        status: StackStatus,
         reason: Option<String>,
         view: &View,
         txn: Txn,
     ) -> Txn {
         self.status = status;
         self.reason.clone_from(&reason);
-        if status == Status::UpdateRollbackInProgress
+        if status == StackStatus::UpdateRollbackInProgress
             && let Some(stable) = &self.stable_definition
         {
             self.definition.clone_from(stable);
         }
-        let event = Event {
+        let event = StackEvent {
             logical_id: self.name.clone(),
             physical_id: self.arn.clone(),
             kind: STACK_TYPE.into(),
@@ -213,7 +216,7 @@ impl Stack {
     }
 
     /// Adds an event to a transaction. One resource's transactions follow each other, so the catalog view's revision orders its events.
-    pub(crate) fn with_event(&self, event: Event, view: &View, txn: Txn) -> Txn {
+    pub(crate) fn with_event(&self, event: StackEvent, view: &View, txn: Txn) -> Txn {
         txn.put(
             &format!(
                 "{}/{:020}{}",
@@ -221,7 +224,7 @@ impl Stack {
                 view.revision().0,
                 event.logical_id
             ),
-            &Event {
+            &StackEvent {
                 token: self.operation.token.clone(),
                 ..event
             },
@@ -231,13 +234,13 @@ impl Stack {
 
 /// Claims the name of a stack that is not deleted. Id in the catalog: that name.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct StackName {
+pub(crate) struct StackNameClaim {
     pub(crate) stack: String,
 }
 
 /// A template with its parameters. It never changes.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Definition {
+pub(crate) struct StackDefinition {
     pub(crate) body: String,
     /// The template after transforms.
     pub(crate) document: Value,
@@ -250,12 +253,12 @@ pub(crate) struct Definition {
 
 /// One physical resource. During a replacement, a logical id has two.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Resource {
+pub(crate) struct StackResource {
     pub(crate) id: String,
     pub(crate) logical_id: String,
-    pub(crate) deployed: Deployed,
-    pub(crate) identity: Identity,
-    pub(crate) status: Status,
+    pub(crate) deployed: DeployedResource,
+    pub(crate) identity: ResourceIdentity,
+    pub(crate) status: StackStatus,
     pub(crate) reason: Option<String>,
     pub(crate) changed_at: UnixMillis,
     /// The id of the last version of the stack's template (definition) that included this resource. Cleanup removes resources whose
@@ -272,12 +275,12 @@ pub(crate) struct Resource {
     pub(crate) applied: Value,
     pub(crate) wanted: Value,
     /// The API call that was sent for this resource, and whose outcome is not yet known.
-    pub(crate) sent: Option<Step>,
+    pub(crate) sent: Option<DeploymentStep>,
     #[serde(default)]
-    pub(crate) references: ReferenceValues,
+    pub(crate) references: DynamicReferenceValues,
     /// The resource's state before the stack's unfinished update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) undo: Option<Undo>,
+    pub(crate) undo: Option<RollbackState>,
     /// The settings that a rollback could not put back, with the values that they have kept.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) kept: SettingValues,
@@ -289,7 +292,7 @@ pub(crate) struct Resource {
 
 /// The values of a resource's dynamic references when it was last deployed.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct ReferenceValues {
+pub(crate) struct DynamicReferenceValues {
     /// The resolved properties, except those with passwords.
     pub(crate) values: BTreeMap<String, Value>,
     /// Salted digests of the settings with passwords.
@@ -298,15 +301,15 @@ pub(crate) struct ReferenceValues {
 
 /// The state that a resource's rollback needs beyond the former template.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Undo {
+pub(crate) struct RollbackState {
     /// The live values of the settings that the update has changed.
     pub(crate) settings: SettingValues,
-    pub(crate) references: ReferenceValues,
+    pub(crate) references: DynamicReferenceValues,
     /// A forwarded resource's attributes before an update that has not renamed it.
-    pub(crate) attributes: Attributes,
+    pub(crate) attributes: ResourceAttributes,
 }
 
-impl Resource {
+impl StackResource {
     pub(crate) fn physical_id(&self) -> &str {
         self.deployed
             .attributes
@@ -320,8 +323,8 @@ impl Resource {
         self.id.rsplit('-').next().unwrap_or_default()
     }
 
-    pub(crate) fn event(&self) -> Event {
-        Event {
+    pub(crate) fn event(&self) -> StackEvent {
+        StackEvent {
             logical_id: self.logical_id.clone(),
             physical_id: self.physical_id().to_owned(),
             kind: self.deployed.kind.clone(),
@@ -332,18 +335,18 @@ impl Resource {
             is_import: self.is_imported
                 && matches!(
                     self.status,
-                    Status::CreateInProgress | Status::CreateComplete
+                    StackStatus::CreateInProgress | StackStatus::CreateComplete
                 ),
         }
     }
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Event {
+pub(crate) struct StackEvent {
     pub(crate) logical_id: String,
     pub(crate) physical_id: String,
     pub(crate) kind: String,
-    pub(crate) status: Status,
+    pub(crate) status: StackStatus,
     pub(crate) reason: Option<String>,
     pub(crate) at: UnixMillis,
     pub(crate) token: Option<String>,
@@ -363,10 +366,10 @@ pub(crate) struct ChangeSet {
     pub(crate) role: Option<String>,
     pub(crate) on_failure: Option<OnFailure>,
     /// The planned changes; none if nothing would change.
-    pub(crate) changes: Option<Vec<Change>>,
+    pub(crate) changes: Option<Vec<ResourceChange>>,
     /// Those of the added resources that exist already.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) imports: Imports,
+    pub(crate) imports: ResourceImports,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_import: bool,
 }
@@ -382,9 +385,9 @@ macro_rules! records {
 
 records!(
     Stack = "stack",
-    StackName = "name",
-    Definition = "definition",
-    Resource = "resource",
-    Event = "event",
+    StackNameClaim = "name",
+    StackDefinition = "definition",
+    StackResource = "resource",
+    StackEvent = "event",
     ChangeSet = "change-set"
 );

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use quorate_base::UnixMillis;
-use quorate_control::{Catalog, CatalogError, Stored, Txn, View};
+use quorate_control::{Catalog, CatalogError, StoredRecord, Txn, View};
 use quorate_sdk::{Client, new_uuid};
-use quorate_templates::types::{Identity, ResourceType};
-use quorate_templates::{Environment, Output, Template};
+use quorate_templates::types::{ResourceIdentity, ResourceType};
+use quorate_templates::{ExpressionInputs, StackOutput, Template};
 
 use crate::error::{Result, failed};
-use crate::model::{Definition, Resource, Stack, StackName, Status};
+use crate::model::{Stack, StackDefinition, StackNameClaim, StackResource, StackStatus};
 
 const STACKS_MAX: usize = 2_000;
 
@@ -33,7 +33,7 @@ impl StackRegion {
     }
 
     /// Finds a stack by name or ARN. Only its ARN finds a deleted stack.
-    pub(crate) fn find(&self, name: &str) -> Result<Option<Stored<Stack>>, CatalogError> {
+    pub(crate) fn find(&self, name: &str) -> Result<Option<StoredRecord<Stack>>, CatalogError> {
         if let Some((_, id)) = name.rsplit_once('/') {
             return Ok(self
                 .view()
@@ -41,7 +41,7 @@ impl StackRegion {
                 .filter(|stack| stack.record.arn == name));
         }
         self.view()
-            .read::<StackName>(name)?
+            .read::<StackNameClaim>(name)?
             .map_or(Ok(None), |claim| self.view().read(&claim.record.stack))
     }
 
@@ -59,7 +59,7 @@ impl StackRegion {
                 "StackName must match [a-zA-Z][-a-zA-Z0-9]*, with at most 128 characters.",
             ));
         }
-        if self.view().table::<StackName>()?.iter().len() >= STACKS_MAX {
+        if self.view().table::<StackNameClaim>()?.iter().len() >= STACKS_MAX {
             return Err(failed(format!("A region has at most {STACKS_MAX} stacks.")));
         }
         let id = new_uuid();
@@ -72,16 +72,22 @@ impl StackRegion {
             claimed_region,
             ..Stack::default()
         };
-        Ok((stack, Txn::new().insert(name, &StackName { stack: id })))
+        Ok((
+            stack,
+            Txn::new().insert(name, &StackNameClaim { stack: id }),
+        ))
     }
 
     /// A stack's template and parameters, by id. They are empty for a stack that is under review or deleted.
-    pub(crate) fn definition(&self, id: &str) -> Result<Arc<Stored<Definition>>, CatalogError> {
+    pub(crate) fn definition(
+        &self,
+        id: &str,
+    ) -> Result<Arc<StoredRecord<StackDefinition>>, CatalogError> {
         let empty = || {
-            Arc::new(Stored {
+            Arc::new(StoredRecord {
                 id: id.to_owned(),
                 revision: Default::default(),
-                record: Definition::default(),
+                record: StackDefinition::default(),
             })
         };
         Ok(self.view().table()?.shared(id).unwrap_or_else(empty))
@@ -92,7 +98,7 @@ impl StackRegion {
     pub(crate) fn resources(
         &self,
         stack: &Stack,
-    ) -> Result<BTreeMap<String, Resource>, CatalogError> {
+    ) -> Result<BTreeMap<String, StackResource>, CatalogError> {
         let all = self.records_by_logical_id(stack)?.into_iter();
         Ok(all
             .filter_map(|(id, mut records)| Some((id, records.pop()?)))
@@ -103,16 +109,16 @@ impl StackRegion {
     pub(crate) fn records_by_logical_id(
         &self,
         stack: &Stack,
-    ) -> Result<BTreeMap<String, Vec<Resource>>, CatalogError> {
-        let mut all = stack.records::<Resource>(self.view())?;
+    ) -> Result<BTreeMap<String, Vec<StackResource>>, CatalogError> {
+        let mut all = stack.records::<StackResource>(self.view())?;
         all.sort_by_key(|it| {
             (
                 it.record.definition == stack.definition,
-                it.record.is_stable == (stack.status == Status::UpdateRollbackInProgress),
+                it.record.is_stable == (stack.status == StackStatus::UpdateRollbackInProgress),
                 it.revision,
             )
         });
-        let mut grouped: BTreeMap<String, Vec<Resource>> = BTreeMap::new();
+        let mut grouped: BTreeMap<String, Vec<StackResource>> = BTreeMap::new();
         for stored in all {
             grouped
                 .entry(stored.record.logical_id.clone())
@@ -126,10 +132,10 @@ impl StackRegion {
     pub(crate) fn require_unowned(
         &self,
         own: &ResourceType,
-        identity: &Identity,
+        identity: &ResourceIdentity,
         own_record: &str,
     ) -> Result<()> {
-        let owner = self.view().find(|other: &Resource| {
+        let owner = self.view().find(|other: &StackResource| {
             let names = [other.identity.name.as_str(), other.physical_id()];
             other.id != own_record
                 && (!other.applied.is_null() || other.sent.is_some())
@@ -152,8 +158,8 @@ impl StackRegion {
     pub(crate) fn environment(
         &self,
         stack: &Stack,
-        definition: &Definition,
-    ) -> Result<Environment, CatalogError> {
+        definition: &StackDefinition,
+    ) -> Result<ExpressionInputs, CatalogError> {
         let mut parameters = definition.parameters.clone();
         parameters.extend(definition.resolved.clone());
         let pseudo = [
@@ -171,9 +177,9 @@ impl StackRegion {
         parameters.extend(pseudo.map(|(name, value)| (name.to_owned(), value.to_owned())));
         let stacks = self.view().table::<Stack>()?;
         let others = stacks.iter().filter(|other| {
-            other.record.arn != stack.arn && other.record.status != Status::DeleteInProgress
+            other.record.arn != stack.arn && other.record.status != StackStatus::DeleteInProgress
         });
-        Ok(Environment {
+        Ok(ExpressionInputs {
             serving_region: stack
                 .claimed_region
                 .as_ref()
@@ -189,7 +195,7 @@ impl StackRegion {
     pub(crate) fn template<'d>(
         &self,
         stack: &Stack,
-        definition: &'d Definition,
+        definition: &'d StackDefinition,
     ) -> Result<Template<'d>> {
         Ok(Template::new(
             &definition.document,
@@ -198,7 +204,7 @@ impl StackRegion {
     }
 
     /// Checks that a stack may have these outputs in place of its present ones.
-    pub(crate) fn check_exports(&self, stack: &Stack, outputs: &[Output]) -> Result<()> {
+    pub(crate) fn check_exports(&self, stack: &Stack, outputs: &[StackOutput]) -> Result<()> {
         let exported = |name: &String| {
             outputs
                 .iter()

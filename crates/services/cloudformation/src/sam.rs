@@ -11,7 +11,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::sync::Semaphore;
 
 use crate::error::{Result, failed};
-use crate::model::Definition;
+use crate::model::StackDefinition;
 use crate::region::StackRegion;
 
 const NOT_INSTALLED: i32 = 3;
@@ -22,7 +22,7 @@ static RUNNING: Semaphore = Semaphore::const_new(2);
 /// Runs the SAM transform. None if the translator is not installed.
 pub(crate) async fn translate(
     region: &StackRegion,
-    definition: &Definition,
+    definition: &StackDefinition,
 ) -> Result<Option<Value>> {
     // Refuse applications given by ApplicationId: the translator would call AWS to fetch them.
     if let Some((id, _)) = fields(&definition.document["Resources"]).find(|(_, resource)| {

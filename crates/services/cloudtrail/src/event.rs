@@ -6,10 +6,12 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use quorate_base::{AccountId, RegionName, UnixMillis};
-use quorate_policy::{Circumstances, Demand, Need, Permissions, Principal};
-use quorate_wire::access::{Effect, Operation};
+use quorate_policy::{
+    AllowRequirement, CallerPermissions, GlobalConditionContext, Principal, RequiredPermission,
+};
+use quorate_wire::access::{ApiOperation, AuditCategory};
 use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::Call;
+use quorate_wire::service::VerifiedCall;
 
 use crate::parameters;
 
@@ -19,7 +21,7 @@ const RESOURCES_MAX: usize = 10;
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
 )]
-pub enum Class {
+pub enum AuditEventClass {
     /// API calls that changed something and succeeded.
     Change,
     /// API calls that IAM policies denied, or would deny if enforced, and calls for a change that failed.
@@ -30,36 +32,39 @@ pub enum Class {
     Bulk,
 }
 
-impl Class {
+impl AuditEventClass {
     /// The space quota for this class of audit records. It is small, because they are in the catalog, of which every process holds
     /// a copy.
     pub(crate) fn bytes_max(self) -> usize {
         match self {
-            Class::Change => 4 << 20,
-            Class::Refusal | Class::Bulk => 1 << 20,
-            Class::Unauthenticated => 256 << 10,
+            AuditEventClass::Change => 4 << 20,
+            AuditEventClass::Refusal | AuditEventClass::Bulk => 1 << 20,
+            AuditEventClass::Unauthenticated => 256 << 10,
         }
     }
 }
 
 /// An audit record under construction. Every string from a client is truncated.
 #[derive(Debug, Clone)]
-pub struct Event {
+pub struct AuditEvent {
     /// The record's class, which decides the space quota that it counts against.
-    pub class: Class,
+    pub class: AuditEventClass,
     pub(crate) body: Value,
 }
 
-impl Event {
+impl AuditEvent {
     /// Begins the audit record of a call to the service with this signing name.
     #[must_use]
     pub fn new(
         service: &str,
-        operation: &Operation,
-        call: &Circumstances<'_>,
+        operation: &ApiOperation,
+        call: &GlobalConditionContext<'_>,
         request_id: &str,
-    ) -> Event {
-        let is_data = matches!(operation.effect, Effect::DataRead | Effect::DataChange);
+    ) -> AuditEvent {
+        let is_data = matches!(
+            operation.effect,
+            AuditCategory::DataRead | AuditCategory::DataChange
+        );
 
         let body = json!({
             "eventVersion": "1.08",
@@ -70,7 +75,7 @@ impl Event {
             "eventType": "AwsApiCall",
             "eventCategory": if is_data { "Data" } else { "Management" },
             "managementEvent": !is_data,
-            "readOnly": matches!(operation.effect, Effect::Read | Effect::SensitiveRead | Effect::DataRead),
+            "readOnly": matches!(operation.effect, AuditCategory::Read | AuditCategory::SensitiveRead | AuditCategory::DataRead),
             "awsRegion": format!("{:.64}", call.region),
             "sourceIPAddress": call.source.map(|ip| ip.to_canonical()),
             "userAgent": call.user_agent.map(|agent| format!("{agent:.80}")),
@@ -79,13 +84,16 @@ impl Event {
             "requestParameters": null,
             "responseElements": null,
         });
-        Event {
+        AuditEvent {
             // New sessions and reads of secrets get the high-volume class of audit records, because any access key can make them
             // without limit.
-            class: if is_data || service == "sts" || operation.effect == Effect::SensitiveRead {
-                Class::Bulk
+            class: if is_data
+                || service == "sts"
+                || operation.effect == AuditCategory::SensitiveRead
+            {
+                AuditEventClass::Bulk
             } else {
-                Class::Change
+                AuditEventClass::Change
             },
             body,
         }
@@ -98,25 +106,25 @@ impl Event {
         operation: &str,
         region: &RegionName,
         account: &AccountId,
-    ) -> Event {
-        let call = Circumstances {
+    ) -> AuditEvent {
+        let call = GlobalConditionContext {
             now_s: UnixMillis::now().seconds(),
             region: region.as_str(),
             user_agent: Some("quorate"),
-            ..Circumstances::default()
+            ..GlobalConditionContext::default()
         };
-        Event::new(
+        AuditEvent::new(
             service,
-            &Operation::new(operation, Effect::Change),
+            &ApiOperation::new(operation, AuditCategory::Change),
             &call,
             "",
         )
-        .by("", Some(&Permissions::root(account.as_str())))
+        .by("", Some(&CallerPermissions::root(account.as_str())))
     }
 
     /// Sets the audit record's caller. `permissions` is none if the signature was invalid.
     #[must_use]
-    pub fn by(mut self, access_key: &str, permissions: Option<&Permissions>) -> Event {
+    pub fn by(mut self, access_key: &str, permissions: Option<&CallerPermissions>) -> AuditEvent {
         if let Some(permissions) = permissions {
             let mut who = match &permissions.principal {
                 Principal::Root => json!({ "type": "Root" }),
@@ -139,7 +147,7 @@ impl Event {
             self.body["userIdentity"] = who;
             self.body["recipientAccountId"] = json!(permissions.account);
         } else {
-            self.class = Class::Unauthenticated;
+            self.class = AuditEventClass::Unauthenticated;
         }
         // Record only the start of an unverified access key id that is longer than 20 characters. The client may have swapped its
         // key's id and secret.
@@ -154,11 +162,11 @@ impl Event {
 
     /// Adds the ARNs of the resources in the call's required permissions to the audit record.
     #[must_use]
-    pub fn on(mut self, needs: &[Need]) -> Event {
+    pub fn on(mut self, needs: &[RequiredPermission]) -> AuditEvent {
         let mut seen = BTreeSet::new();
         let arns = needs
             .iter()
-            .filter(|need| need.demand != Demand::NoDenyIfStrict)
+            .filter(|need| need.demand != AllowRequirement::NoDenyIfStrict)
             .map(|need| &need.resource)
             .filter(|arn| *arn != "*" && seen.insert(*arn));
         self.body["resources"] = arns
@@ -170,7 +178,7 @@ impl Event {
 
     /// Adds the parameters of a management call, without secrets.
     #[must_use]
-    pub fn with_parameters(mut self, call: &Call, operation: &Operation) -> Event {
+    pub fn with_parameters(mut self, call: &VerifiedCall, operation: &ApiOperation) -> AuditEvent {
         if self.body["managementEvent"] == true {
             self.body["requestParameters"] = parameters::audited(call, operation.audited);
         }
@@ -184,7 +192,7 @@ impl Event {
 
     /// Records that the gateway refused the call before it reached a service.
     #[must_use]
-    pub fn refused(mut self, error: &FrontDoorError) -> Event {
+    pub fn refused(mut self, error: &FrontDoorError) -> AuditEvent {
         // Keep only access-denied messages: others may quote a parameter or a header.
         if error.code.starts_with("AccessDenied") {
             self.body["errorMessage"] = json!(format!("{:.1024}", error.message));
@@ -194,7 +202,12 @@ impl Event {
 
     /// Records the service's response. Of a success only the id of a new key or grant is kept, and of an error only its code.
     #[must_use]
-    pub fn answered(mut self, status: StatusCode, headers: &http::HeaderMap, body: &[u8]) -> Event {
+    pub fn answered(
+        mut self,
+        status: StatusCode,
+        headers: &http::HeaderMap,
+        body: &[u8],
+    ) -> AuditEvent {
         let text = String::from_utf8_lossy(&body[..body.len().min(4_096)]);
         let between = |open: &str, close: char| text.split_once(open)?.1.split(close).next();
         if status.as_u16() < 400 {
@@ -227,10 +240,10 @@ impl Event {
         self.failed(code.unwrap_or(status.as_str()))
     }
 
-    fn failed(mut self, code: &str) -> Event {
+    fn failed(mut self, code: &str) -> AuditEvent {
         self.body["errorCode"] = json!(format!("{code:.128}"));
-        if self.class != Class::Unauthenticated {
-            self.class = Class::Refusal;
+        if self.class != AuditEventClass::Unauthenticated {
+            self.class = AuditEventClass::Refusal;
         }
         self
     }

@@ -9,6 +9,6 @@ mod parameters;
 mod service;
 mod trail;
 
-pub use event::{Class, Event};
-pub use lookup::{Lookup, user_name};
-pub use trail::Trail;
+pub use event::{AuditEvent, AuditEventClass};
+pub use lookup::{EventFilter, user_name};
+pub use trail::AuditTrail;

@@ -6,11 +6,11 @@ use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError};
 use quorate_wire::client::texts;
 
-use crate::trail::{KEPT_MS, Kept};
+use crate::trail::{KEPT_MS, StoredAuditEvent};
 
 /// The filter of a search of audit records.
 #[derive(Debug, Default)]
-pub struct Lookup {
+pub struct EventFilter {
     /// `LookupEvents`' attributes, such as `EventName`, each with the value that it must have.
     pub attributes: Vec<(String, String)>,
     /// Only calls that failed, or that policies would have refused.
@@ -23,7 +23,7 @@ pub struct Lookup {
     pub limit: usize,
 }
 
-impl Lookup {
+impl EventFilter {
     /// Finds the audit records that match this search, and returns them with their ids, newest first.
     ///
     /// # Errors
@@ -34,7 +34,7 @@ impl Lookup {
             .0
             .max(UnixMillis::now().0.saturating_sub(KEPT_MS));
         let mut found = Vec::new();
-        for kept in catalog.list::<Kept>().await?.into_iter().rev() {
+        for kept in catalog.list::<StoredAuditEvent>().await?.into_iter().rev() {
             if found.len() == self.limit || kept.record.at.0 < since {
                 break;
             }

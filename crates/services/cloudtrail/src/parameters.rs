@@ -4,14 +4,14 @@
 use serde_json::{Map, Value, json};
 
 use quorate_wire::cbor;
-use quorate_wire::query::Form;
-use quorate_wire::service::Call;
+use quorate_wire::query::QueryForm;
+use quorate_wire::service::VerifiedCall;
 
 const HIDDEN: &str = "HIDDEN_DUE_TO_SECURITY_REASONS";
 const BODY_BYTES_MAX: usize = 256 << 10;
 const RECORDED_BYTES_MAX: usize = 4_096;
 
-pub(crate) fn audited(call: &Call, members: &[&str]) -> Value {
+pub(crate) fn audited(call: &VerifiedCall, members: &[&str]) -> Value {
     let all = (call.body.len() <= BODY_BYTES_MAX)
         .then(|| read(call))
         .flatten();
@@ -34,14 +34,14 @@ pub(crate) fn audited(call: &Call, members: &[&str]) -> Value {
         .unwrap_or_else(|| json!({ "omitted": true }))
 }
 
-fn read(call: &Call) -> Option<Map<String, Value>> {
+fn read(call: &VerifiedCall) -> Option<Map<String, Value>> {
     if call.headers.contains_key("smithy-protocol") {
         return cbor::decode(&call.body).ok();
     }
     if call.body.trim_ascii_start().starts_with(b"{") {
         return serde_json::from_slice(&call.body).ok();
     }
-    let form = Form::of_request(&call.target, &call.body).ok()?;
+    let form = QueryForm::of_request(&call.target, &call.body).ok()?;
     // Keep only request parameters. The character filter also drops a signature in the query string.
     let is_member = |name: &&str| {
         !["Action", "Version"].contains(name)

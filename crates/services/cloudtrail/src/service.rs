@@ -3,33 +3,37 @@
 use std::sync::Arc;
 
 use quorate_wire::error::bad;
-use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
+use quorate_wire::frame::{
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+};
 use quorate_wire::model::Operations;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
-use quorate_wire::access::Need;
+use quorate_wire::access::RequiredPermission;
 use quorate_wire::client::{text, texts};
-use quorate_wire::service::Call;
+use quorate_wire::service::VerifiedCall;
 
-use crate::lookup::{Lookup, attribute, resource_type, user_name};
+use crate::lookup::{EventFilter, attribute, resource_type, user_name};
 use crate::model::{Input, Op};
-use crate::trail::Trail;
+use crate::trail::AuditTrail;
 
 const RESULTS_MAX: usize = 50;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Attribute {
+struct LookupAttribute {
     attribute_key: String,
     attribute_value: String,
 }
 
 impl Input {
-    fn lookup(&self) -> Result<Lookup, Refusal> {
+    fn lookup(&self) -> Result<EventFilter, ApiCallError> {
         let check = |holds: bool, code, why: &str| {
-            holds.then_some(()).ok_or_else(|| Refusal::coded(code, why))
+            holds
+                .then_some(())
+                .ok_or_else(|| ApiCallError::coded(code, why))
         };
         let limit = self
             .max_results
@@ -61,7 +65,7 @@ impl Input {
         )?;
         let attributes = Vec::from_iter(
             self.lookup_attributes
-                .parse::<Vec<Attribute>>()?
+                .parse::<Vec<LookupAttribute>>()?
                 .into_iter()
                 .flatten()
                 .map(|it| (it.attribute_key, it.attribute_value)),
@@ -80,7 +84,7 @@ impl Input {
             .end_time
             .cloned()
             .map(|end| format!("{:010}", (end as u64).min(9_999_999_998) + 1));
-        Ok(Lookup {
+        Ok(EventFilter {
             attributes,
             only_refused: false,
             since: UnixMillis((start_s.floor() * 1e3) as u64),
@@ -90,14 +94,14 @@ impl Input {
     }
 }
 
-impl Trail {
-    async fn look_up(&self, call: &Call, input: &Input) -> Result<Value, Refusal> {
+impl AuditTrail {
+    async fn look_up(&self, call: &VerifiedCall, input: &Input) -> Result<Value, ApiCallError> {
         let region = self
             .regions
             .iter()
             .find(|region| region.name == call.region);
         let region = region.ok_or_else(|| {
-            Refusal::coded(
+            ApiCallError::coded(
                 "UnsupportedOperationException",
                 format!("This gateway does not serve {}.", call.region),
             )
@@ -131,38 +135,44 @@ fn summary(event: &Value) -> Value {
     })
 }
 
-impl Trail {
+impl AuditTrail {
     /// The finished service, for a gateway (see `quorate_wire::into_service`).
     #[must_use]
     #[inline(never)]
-    pub fn into_service(self: Arc<Self>) -> Arc<dyn quorate_wire::service::Service> {
+    pub fn into_service(self: Arc<Self>) -> Arc<dyn quorate_wire::service::AwsService> {
         self
     }
 }
 
-impl Api for Trail {
+impl FrameworkApi for AuditTrail {
     const SIGNING_NAME: &'static str = "cloudtrail";
-    const FORMAT: Format = Format::Json;
-    const CODES: Codes = Codes {
+    const FORMAT: ApiFormat = ApiFormat::Json;
+    const CODES: ErrorCodeTable = ErrorCodeTable {
         not_offered: bad("ServiceNotOffered"),
-        ..Codes::with_invalid("SerializationException")
+        ..ErrorCodeTable::with_invalid("SerializationException")
     };
     type Op = Op;
     type Input = Input;
 
-    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
-        Ok(vec![Need::new(
+    async fn permissions(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
+        Ok(vec![RequiredPermission::new(
             format!("cloudtrail:{}", parsed.operation.name()),
             "*",
         )])
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
         match parsed.operation {
             Op::LookupEvents => self
                 .look_up(parsed.call, &parsed.input)
                 .await
-                .map(Output::Json),
+                .map(OperationOutput::Json),
         }
     }
 }

@@ -9,16 +9,16 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use quorate_wire::access::Effect;
+use quorate_wire::access::AuditCategory;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_control::{Catalog, CatalogError, Record, Txn};
-use quorate_policy::Circumstances;
-use quorate_wire::access::Operation;
+use quorate_policy::GlobalConditionContext;
+use quorate_wire::access::ApiOperation;
 
-use crate::event::{Class, Event};
+use crate::event::{AuditEvent, AuditEventClass};
 
 /// The retention period, as in CloudTrail's event history.
 pub(crate) const KEPT_MS: u64 = 90 * 24 * 3_600_000;
@@ -29,26 +29,26 @@ const COMMIT_WAIT: Duration = Duration::from_secs(2);
 
 /// An audit record as the catalog stores it. Its id sorts by time.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Kept {
+pub(crate) struct StoredAuditEvent {
     pub(crate) at: UnixMillis,
-    class: Class,
+    class: AuditEventClass,
     pub(crate) json: Arc<str>,
 }
 
-impl Record for Kept {
+impl Record for StoredAuditEvent {
     const TABLE: &'static str = "cloudtrail/event";
     const VERSION: u32 = 1;
 }
 
 #[derive(Default)]
-struct Queue {
-    records: Vec<(String, Kept)>,
-    dropped: BTreeMap<Class, u64>,
+struct AuditQueue {
+    records: Vec<(String, StoredAuditEvent)>,
+    dropped: BTreeMap<AuditEventClass, u64>,
     serial: u64,
 }
 
-impl Queue {
-    fn push(&mut self, event: &Event) {
+impl AuditQueue {
+    fn push(&mut self, event: &AuditEvent) {
         let at = UnixMillis::now();
         self.serial += 1;
         let id = format!(
@@ -59,7 +59,7 @@ impl Queue {
         );
         self.records.push((
             id,
-            Kept {
+            StoredAuditEvent {
                 at,
                 class: event.class,
                 json: event.body.to_string().into(),
@@ -71,20 +71,20 @@ impl Queue {
 pub(crate) struct RegionTrail {
     pub(crate) name: RegionName,
     pub(crate) catalog: Catalog,
-    queue: Mutex<Queue>,
+    queue: Mutex<AuditQueue>,
     writing: tokio::sync::Mutex<()>,
     filled: Notify,
 }
 
 /// The CloudTrail audit trails of all regions that this process serves.
-pub struct Trail {
+pub struct AuditTrail {
     pub(crate) regions: Vec<Arc<RegionTrail>>,
 }
 
-impl Trail {
+impl AuditTrail {
     /// Starts an audit writer task for each region, of which there is at least one. The first region also gets the records of
     /// unknown regions.
-    pub fn start(regions: impl IntoIterator<Item = (RegionName, Catalog)>) -> Trail {
+    pub fn start(regions: impl IntoIterator<Item = (RegionName, Catalog)>) -> AuditTrail {
         let start = |(name, catalog)| {
             let trail = Arc::new(RegionTrail {
                 name,
@@ -96,12 +96,12 @@ impl Trail {
             tokio::spawn(trail.clone().run());
             trail
         };
-        Trail {
+        AuditTrail {
             regions: regions.into_iter().map(start).collect(),
         }
     }
 
-    fn of(&self, event: &Event) -> &RegionTrail {
+    fn of(&self, event: &AuditEvent) -> &RegionTrail {
         let own = self
             .regions
             .iter()
@@ -110,7 +110,7 @@ impl Trail {
     }
 
     /// Queues a record. False if the queue is full.
-    pub fn note(&self, event: &Event) -> bool {
+    pub fn note(&self, event: &AuditEvent) -> bool {
         let region = self.of(event);
         let mut queue = region.queue();
         let of_class = queue
@@ -129,9 +129,9 @@ impl Trail {
     }
 
     /// Queues an audit record. For a successful change, it also waits until the record is committed, with a timeout.
-    pub async fn keep(&self, event: &Event) {
+    pub async fn keep(&self, event: &AuditEvent) {
         self.note(event);
-        if event.class == Class::Change {
+        if event.class == AuditEventClass::Change {
             let outcome = tokio::time::timeout(COMMIT_WAIT, self.of(event).flush()).await;
             if !matches!(outcome, Ok(Ok(()))) {
                 tracing::warn!(
@@ -144,7 +144,7 @@ impl Trail {
 }
 
 impl RegionTrail {
-    fn queue(&self) -> MutexGuard<'_, Queue> {
+    fn queue(&self) -> MutexGuard<'_, AuditQueue> {
         self.queue.lock().expect("no holder panics")
     }
 
@@ -163,16 +163,16 @@ impl RegionTrail {
     fn report_dropped(&self) {
         let mut queue = self.queue();
         for (class, count) in std::mem::take(&mut queue.dropped) {
-            let now = Circumstances {
+            let now = GlobalConditionContext {
                 now_s: UnixMillis::now().seconds(),
                 region: self.name.as_str(),
-                ..Circumstances::default()
+                ..GlobalConditionContext::default()
             };
-            let mut event = Event {
+            let mut event = AuditEvent {
                 class,
-                ..Event::new(
+                ..AuditEvent::new(
                     "cloudtrail",
-                    &Operation::new("EventsDropped", Effect::Change),
+                    &ApiOperation::new("EventsDropped", AuditCategory::Change),
                     &now,
                     "",
                 )
@@ -191,12 +191,13 @@ impl RegionTrail {
         }
         let view = self.catalog.view();
         let now = UnixMillis::now();
-        let mut bytes = BTreeMap::<Class, usize>::new();
-        let mut count = |kept: &Kept| *bytes.entry(kept.class).or_default() += kept.json.len();
+        let mut bytes = BTreeMap::<AuditEventClass, usize>::new();
+        let mut count =
+            |kept: &StoredAuditEvent| *bytes.entry(kept.class).or_default() += kept.json.len();
         records.iter().for_each(|(_, kept)| count(kept));
         view.visit(|_, _, kept| count(kept))?;
         let mut old = Vec::new();
-        view.visit(|id, _, kept: &Kept| {
+        view.visit(|id, _, kept: &StoredAuditEvent| {
             let held = bytes.entry(kept.class).or_default();
             if *held > kept.class.bytes_max() || now.millis_since(kept.at) > KEPT_MS {
                 *held = held.saturating_sub(kept.json.len());
@@ -205,7 +206,7 @@ impl RegionTrail {
         })?;
         let txn = old
             .iter()
-            .fold(Txn::new(), |txn, id| txn.discard::<Kept>(id));
+            .fold(Txn::new(), |txn, id| txn.discard::<StoredAuditEvent>(id));
         self.catalog
             .commit(
                 records
@@ -225,11 +226,11 @@ mod tests {
     #[tokio::test]
     async fn a_flood_is_bounded_and_counted_and_pushes_out_no_change() {
         let catalog = Catalog::in_memory();
-        let trail = Trail::start([("us-east-1".parse().unwrap(), catalog.clone())]);
-        let change = Event::new(
+        let trail = AuditTrail::start([("us-east-1".parse().unwrap(), catalog.clone())]);
+        let change = AuditEvent::new(
             "rds",
-            &Operation::new("DeleteDBInstance", Effect::Change),
-            &Circumstances::default(),
+            &ApiOperation::new("DeleteDBInstance", AuditCategory::Change),
+            &GlobalConditionContext::default(),
             "",
         );
         trail.keep(&change).await;
@@ -242,8 +243,8 @@ mod tests {
         }
         region.report_dropped();
         region.flush().await.unwrap();
-        let all = catalog.list::<Kept>().await.unwrap();
-        assert_eq!(all[0].record.class, Class::Change);
+        let all = catalog.list::<StoredAuditEvent>().await.unwrap();
+        assert_eq!(all[0].record.class, AuditEventClass::Change);
         let bytes: usize = all[1..].iter().map(|kept| kept.record.json.len()).sum();
         assert!((250 << 10..=256 << 10).contains(&bytes), "{bytes}");
         assert!(
@@ -260,13 +261,16 @@ mod tests {
         let event = r#"{"eventName":"DeleteTable",
             "userIdentity":{"accessKeyId":"AKIAFAKE","arn":"arn:aws:iam::123456789012:user/app"},
             "resources":[{"ARN":"arn:aws:dynamodb:us-east-1:123456789012:table/orders"}]}"#;
-        assert_eq!((Kept::TABLE, Kept::VERSION), ("cloudtrail/event", 1));
+        assert_eq!(
+            (StoredAuditEvent::TABLE, StoredAuditEvent::VERSION),
+            ("cloudtrail/event", 1)
+        );
         let catalog = Catalog::in_memory();
         for class in ["Change", "Refusal", "Unauthenticated", "Bulk"] {
             // Date the test record in the year 2200, because a lookup omits records that are older than 90 days.
             let stored =
                 serde_json::json!({"at": 7_260_000_000_000_u64, "class": class, "json": event});
-            let kept = Kept::deserialize(&stored).unwrap();
+            let kept = StoredAuditEvent::deserialize(&stored).unwrap();
             assert_eq!(serde_json::json!(kept), stored);
             catalog.commit(Txn::new().put(class, &kept)).await.unwrap();
         }
@@ -278,7 +282,7 @@ mod tests {
             ("Username", "app", 4),
             ("Username", "other", 0),
         ] {
-            let lookup = crate::Lookup {
+            let lookup = crate::EventFilter {
                 attributes: vec![(name.into(), value.into())],
                 limit: 9,
                 ..Default::default()

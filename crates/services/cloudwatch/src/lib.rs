@@ -4,12 +4,12 @@
 
 mod alarms;
 mod api;
+mod errors;
 mod history;
 mod query;
-mod refusal;
 mod region;
 
 pub use alarms::{AlarmState, alarm_name, alarm_state, has_fast_alarms, subject_of};
 pub use api::{CloudWatchService, complete};
 pub use history::{MetricHistory, MetricReplica};
-pub use region::{Contributions, InsightRules, Notifier, WatchRegion};
+pub use region::{AlarmNotifier, CloudWatchRegion, ContributorCounts, InsightRules};

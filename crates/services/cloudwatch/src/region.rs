@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use quorate_base::{AccountId, Boxed, RegionName};
+use quorate_base::{AccountId, BoxedFuture, RegionName};
 use quorate_control::Catalog;
-use quorate_wire::frame::Refusal;
+use quorate_wire::frame::ApiCallError;
 
 use crate::history::MetricHistory;
 
 /// CloudWatch's dependencies in one region.
-pub struct WatchRegion {
+pub struct CloudWatchRegion {
     /// The region's name.
     pub name: RegionName,
     /// The AWS account that owns the region's resources.
@@ -21,21 +21,25 @@ pub struct WatchRegion {
     /// The region's stored metric history.
     pub history: Arc<MetricHistory>,
     /// The sender of the notifications of the region's alarms.
-    pub notifier: Arc<dyn Notifier>,
+    pub notifier: Arc<dyn AlarmNotifier>,
     /// The reader of the region's Contributor Insights rules.
     pub rules: Option<Arc<dyn InsightRules>>,
 }
 
 /// Sends the notifications that CloudWatch alarms' actions ask for.
-pub trait Notifier: Send + Sync {
+pub trait AlarmNotifier: Send + Sync {
     /// Sends an alarm's message to the SNS topic or other target that the ARN `action` names. Returns false if no receiver is
     /// configured for it.
-    fn notify<'a>(&'a self, action: &'a str, message: &'a str) -> Boxed<'a, Result<bool, String>>;
+    fn notify<'a>(
+        &'a self,
+        action: &'a str,
+        message: &'a str,
+    ) -> BoxedFuture<'a, Result<bool, String>>;
 }
 
 /// The counts of one rule of Contributor Insights.
 #[derive(Default)]
-pub struct Contributions {
+pub struct ContributorCounts {
     /// The labels of the parts of an item key in this Contributor Insights rule, as in `PartitionKey`.
     pub key_labels: Vec<&'static str>,
     /// The rule's counts, by item key and then by each period's start. The empty key stands for all keys that are not listed.
@@ -50,10 +54,10 @@ pub trait InsightRules: Send + Sync {
         name: &'a str,
         seconds: Range<u64>,
         period_s: u64,
-    ) -> Boxed<'a, Result<Option<Contributions>, Refusal>>;
+    ) -> BoxedFuture<'a, Result<Option<ContributorCounts>, ApiCallError>>;
 }
 
-impl WatchRegion {
+impl CloudWatchRegion {
     pub(crate) fn alarm_arn(&self, name: &str) -> String {
         format!(
             "arn:aws:cloudwatch:{}:{}:alarm:{name}",

@@ -4,22 +4,22 @@ use std::sync::Arc;
 
 use quorate_base::Revision;
 
-use crate::attempts::retry;
+use crate::conflict_retry::retry;
 use crate::error::CatalogError;
-use crate::memory::MemoryBackend;
-use crate::record::{Record, Stored, key_of};
-use crate::store::{Outcome, Store};
+use crate::memory_backend::MemoryBackend;
+use crate::record::{Record, StoredRecord, key_of};
+use crate::store::{CatalogStore, TxnOutcome};
 use crate::txn::Txn;
 use crate::view::View;
 
-pub use quorate_base::Boxed;
+pub use quorate_base::BoxedFuture;
 
 /// A catalog's backend: memory in tests, a Raft replica in a voter, and RPCs to the leader elsewhere.
-pub trait Backend: Send + Sync {
+pub trait CatalogBackend: Send + Sync {
     /// Commits a transaction.
-    fn commit(&self, txn: Txn) -> Boxed<'_, Result<Outcome, CatalogError>>;
+    fn commit(&self, txn: Txn) -> BoxedFuture<'_, Result<TxnOutcome, CatalogError>>;
     /// Waits until the local catalog view holds all that was committed before this call.
-    fn read_barrier(&self) -> Boxed<'_, Result<(), CatalogError>>;
+    fn read_barrier(&self) -> BoxedFuture<'_, Result<(), CatalogError>>;
     /// The local copy of the catalog. It may be stale, but holds only committed state.
     fn view(&self) -> &View;
 }
@@ -27,13 +27,13 @@ pub trait Backend: Send + Sync {
 /// A handle on one region's catalog. Cheap to clone.
 #[derive(Clone)]
 pub struct Catalog {
-    backend: Arc<dyn Backend>,
+    backend: Arc<dyn CatalogBackend>,
 }
 
 impl Catalog {
     /// Creates a catalog handle that reads and commits through this backend.
     #[must_use]
-    pub fn new(backend: Arc<dyn Backend>) -> Catalog {
+    pub fn new(backend: Arc<dyn CatalogBackend>) -> Catalog {
         Catalog { backend }
     }
 
@@ -53,7 +53,7 @@ impl Catalog {
     ///
     /// # Errors
     /// `Unavailable` without a quorum, `Unreadable` when this build cannot read the entry.
-    pub async fn read<R: Record>(&self, id: &str) -> Result<Option<Stored<R>>, CatalogError> {
+    pub async fn read<R: Record>(&self, id: &str) -> Result<Option<StoredRecord<R>>, CatalogError> {
         self.backend.read_barrier().await?;
         self.view().read(id)
     }
@@ -62,7 +62,7 @@ impl Catalog {
     ///
     /// # Errors
     /// As `read`.
-    pub async fn list<R: Record>(&self) -> Result<Vec<Stored<R>>, CatalogError> {
+    pub async fn list<R: Record>(&self) -> Result<Vec<StoredRecord<R>>, CatalogError> {
         self.backend.read_barrier().await?;
         self.view().list()
     }
@@ -83,8 +83,8 @@ impl Catalog {
     /// have been made: conditional writes can be tried again after a new read.
     pub async fn commit(&self, txn: Txn) -> Result<Revision, CatalogError> {
         match self.backend.commit(txn).await? {
-            Outcome::Committed(revision) => Ok(revision),
-            Outcome::Conflict(key) => Err(CatalogError::Conflict { key }),
+            TxnOutcome::Committed(revision) => Ok(revision),
+            TxnOutcome::Conflict(key) => Err(CatalogError::Conflict { key }),
         }
     }
 
@@ -97,7 +97,7 @@ impl Catalog {
         &self,
         id: &str,
         change: impl Fn(&mut R) -> bool,
-    ) -> Result<Stored<R>, CatalogError> {
+    ) -> Result<StoredRecord<R>, CatalogError> {
         let updated = retry(|| async {
             let Some(read) = self.read::<R>(id).await? else {
                 return Ok(None);
@@ -107,7 +107,7 @@ impl Catalog {
                 return Ok(Some(read));
             }
             let revision = self.commit(Txn::new().replace(&read, &record)).await?;
-            Ok(Some(Stored {
+            Ok(Some(StoredRecord {
                 id: read.id,
                 revision,
                 record,
@@ -121,15 +121,15 @@ impl Catalog {
 
 /// Reads one record out of a store.
 pub(crate) fn read_from<R: Record>(
-    store: &Store,
+    store: &CatalogStore,
     id: &str,
-) -> Result<Option<Stored<R>>, CatalogError> {
+) -> Result<Option<StoredRecord<R>>, CatalogError> {
     let key = key_of::<R>(id);
     store
         .get(&key)
         .map(|entry| {
             let record = entry.record(&key)?;
-            Ok(Stored {
+            Ok(StoredRecord {
                 id: id.to_owned(),
                 revision: entry.revision,
                 record,
@@ -139,14 +139,16 @@ pub(crate) fn read_from<R: Record>(
 }
 
 /// Reads all records of a table out of a store.
-pub(crate) fn list_from<R: Record>(store: &Store) -> Result<Vec<Stored<R>>, CatalogError> {
+pub(crate) fn list_from<R: Record>(
+    store: &CatalogStore,
+) -> Result<Vec<StoredRecord<R>>, CatalogError> {
     let prefix = key_of::<R>("");
     store
         .scan(&prefix)
         .map(|(key, entry)| {
             let record = entry.record(key)?;
             let id = key[prefix.len()..].to_owned();
-            Ok(Stored {
+            Ok(StoredRecord {
                 id,
                 revision: entry.revision,
                 record,

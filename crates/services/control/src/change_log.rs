@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use quorate_base::Revision;
 
 use crate::record::Record;
-use crate::store::Change;
+use crate::store::KeyChange;
 
 /// The maximum number of recently changed keys that a catalog view remembers. A reader that lags further rereads everything.
 const KEYS_MAX: usize = 4_096;
@@ -24,7 +24,7 @@ impl ChangeLog {
         }
     }
 
-    pub(crate) fn append(&mut self, revision: Revision, changes: &[Change]) {
+    pub(crate) fn append(&mut self, revision: Revision, changes: &[KeyChange]) {
         self.keys
             .extend(changes.iter().map(|change| (revision, change.key.clone())));
         let surplus = self.keys.len().saturating_sub(KEYS_MAX);

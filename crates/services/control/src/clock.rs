@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use quorate_base::{NodeId, UnixMillis};
 use quorate_consensus::Voter;
-use quorate_region::transport::{Caller, Router};
+use quorate_region::transport::{RpcClient, RpcRouter};
 
 use crate::lease::Lease;
 
@@ -25,23 +25,23 @@ const COMPARE_SOON: Duration = Duration::from_millis(50);
 
 /// One reading of a node's clocks.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-struct Reading {
+struct ClockReading {
     host: UnixMillis,
     agreed: Option<UnixMillis>,
 }
 
-impl Reading {
-    fn own() -> Reading {
-        Reading {
+impl ClockReading {
+    fn own() -> ClockReading {
+        ClockReading {
             host: UnixMillis::of_host(),
             agreed: UnixMillis::agreed(),
         }
     }
 
-    fn after(self, time: Duration) -> Reading {
+    fn after(self, time: Duration) -> ClockReading {
         let ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let later = |at: UnixMillis| UnixMillis(at.0.saturating_add(ms));
-        Reading {
+        ClockReading {
             host: later(self.host),
             agreed: self.agreed.map(later),
         }
@@ -50,7 +50,7 @@ impl Reading {
 
 /// Decides the region's time from the voters' clock readings. `heard` are those that answered, out of `voters`, including this
 /// node if it votes.
-fn decide_time(own: Reading, heard: &[Reading], voters: usize) -> UnixMillis {
+fn decide_time(own: ClockReading, heard: &[ClockReading], voters: usize) -> UnixMillis {
     let hosts = || heard.iter().map(|reading| reading.host);
     let has_majority =
         |time: &UnixMillis| 2 * hosts().filter(|host| host.agrees_with(*time)).count() > voters;
@@ -69,8 +69,10 @@ fn decide_time(own: Reading, heard: &[Reading], voters: usize) -> UnixMillis {
 }
 
 /// Registers the RPC handler that returns this node's clock readings.
-pub fn serve_clocks(router: &mut Router) {
-    router.on(CLOCKS, |_, (): ()| std::future::ready(Ok(Reading::own())));
+pub fn serve_clocks(router: &mut RpcRouter) {
+    router.on(CLOCKS, |_, (): ()| {
+        std::future::ready(Ok(ClockReading::own()))
+    });
 }
 
 /// Keeps this process's clock in sync with the region's time, until the future is dropped. Cancels `agreed` once that time is
@@ -78,7 +80,7 @@ pub fn serve_clocks(router: &mut Router) {
 pub async fn keep_time(
     node: NodeId,
     voters: Vec<Voter>,
-    caller: Arc<Caller>,
+    caller: Arc<RpcClient>,
     lease: Lease,
     agreed: CancellationToken,
 ) {
@@ -88,7 +90,7 @@ pub async fn keep_time(
         // leases.
         let had_lease = lease.is_held();
         let mut heard = ask_others(&node, &voters, &caller).await;
-        let own = Reading::own();
+        let own = ClockReading::own();
         heard.extend(voters.iter().any(|voter| voter.node == node).then_some(own));
         let time = decide_time(own, &heard, voters.len());
         // Require two comparisons in a row before a jump. Clocks are not read at one instant, so two that were wrong in turn can
@@ -112,13 +114,13 @@ pub async fn keep_time(
 }
 
 /// Reads the clocks of the other voters that answer, and adjusts each reading for the time elapsed since.
-async fn ask_others(own: &NodeId, voters: &[Voter], caller: &Arc<Caller>) -> Vec<Reading> {
+async fn ask_others(own: &NodeId, voters: &[Voter], caller: &Arc<RpcClient>) -> Vec<ClockReading> {
     let mut calls = JoinSet::new();
     for Voter { node, address } in voters.iter().filter(|voter| voter.node != *own).cloned() {
         let caller = caller.clone();
         calls.spawn(async move {
             let sent_at = Instant::now();
-            let reading: Reading = caller
+            let reading: ClockReading = caller
                 .call(&node, address, CLOCKS, &(), ANSWER_TIMEOUT)
                 .await
                 .ok()?;
@@ -143,8 +145,8 @@ mod tests {
     const RIGHT: u64 = 1_800_000_000_000;
     const MONTH: u64 = 30 * 86_400_000;
 
-    fn reading(host: u64, agreed: Option<u64>) -> Reading {
-        Reading {
+    fn reading(host: u64, agreed: Option<u64>) -> ClockReading {
+        ClockReading {
             host: UnixMillis(host),
             agreed: agreed.map(UnixMillis),
         }

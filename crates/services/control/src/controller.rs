@@ -9,15 +9,15 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
-use quorate_base::{Boxed, Revision};
+use quorate_base::{BoxedFuture, Revision};
 
-use crate::absence::Absence;
 use crate::change_log::ChangedKeys;
 use crate::error::CatalogError;
+use crate::node_downtime::NodeDowntimes;
 use crate::record::key_of;
 use crate::recovery::AwaitedNodes;
-use crate::replica::Replica;
-use crate::roster::Roster;
+use crate::replica::CatalogReplica;
+use crate::roster::NodeRoster;
 use crate::txn::Txn;
 use crate::view::View;
 
@@ -35,7 +35,7 @@ const ROUTINE_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// A catalog change that a controller has planned: its transaction, and a description for the log.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub struct PlannedChange {
     /// The transaction to commit.
     pub txn: Txn,
     /// The change's description for the log, as in `db1: status available`.
@@ -48,7 +48,11 @@ pub trait Controller: Send {
     ///
     /// # Errors
     /// The catalog cannot be read.
-    fn plans(&mut self, view: &View, roster: Roster) -> Result<Vec<Plan>, CatalogError>;
+    fn plans(
+        &mut self,
+        view: &View,
+        roster: NodeRoster,
+    ) -> Result<Vec<PlannedChange>, CatalogError>;
 
     /// Plans only for the resources whose records are in `changed`. The next full pass handles any effects on others.
     ///
@@ -57,9 +61,9 @@ pub trait Controller: Send {
     fn plans_for(
         &mut self,
         view: &View,
-        roster: Roster,
+        roster: NodeRoster,
         _changed: &ChangedKeys,
-    ) -> Result<Vec<Plan>, CatalogError> {
+    ) -> Result<Vec<PlannedChange>, CatalogError> {
         self.plans(view, roster)
     }
 
@@ -74,32 +78,32 @@ pub trait Controller: Send {
 }
 
 /// Runs a controller's reconcile loop whenever this node leads the catalog, until the future is dropped.
-/// [`Replica::monitor_sessions`] must run too.
+/// [`CatalogReplica::monitor_sessions`] must run too.
 pub fn run_controller(
-    replica: Arc<Replica>,
+    replica: Arc<CatalogReplica>,
     controller: impl Controller + 'static,
-) -> Boxed<'static, ()> {
+) -> BoxedFuture<'static, ()> {
     boxed_reconcile_loop(replica, Box::new(controller))
 }
 
 /// Not generic, so that the loop is compiled once, in this crate.
 #[inline(never)]
 fn boxed_reconcile_loop(
-    replica: Arc<Replica>,
+    replica: Arc<CatalogReplica>,
     controller: Box<dyn Controller>,
-) -> Boxed<'static, ()> {
+) -> BoxedFuture<'static, ()> {
     Box::pin(reconcile_loop(replica, controller))
 }
 
-async fn reconcile_loop(replica: Arc<Replica>, controller: Box<dyn Controller>) {
+async fn reconcile_loop(replica: Arc<CatalogReplica>, controller: Box<dyn Controller>) {
     let view = replica.catalog().view().clone();
     let mut wakeup = view.subscribe();
     let mut inputs = view.watch(&[controller.inputs(), vec![key_of::<AwaitedNodes>("")]].concat());
-    let mut passes = Passes {
+    let mut passes = ReconcileLoop {
         replica: &replica,
         view,
         controller,
-        absence: Absence::default(),
+        absence: NodeDowntimes::default(),
         seen: Revision::default(),
     };
     let mut urgent = replica.watch_urgent();
@@ -146,16 +150,16 @@ async fn reconcile_loop(replica: Arc<Replica>, controller: Box<dyn Controller>) 
     }
 }
 
-struct Passes<'a> {
-    replica: &'a Replica,
+struct ReconcileLoop<'a> {
+    replica: &'a CatalogReplica,
     view: View,
     controller: Box<dyn Controller>,
-    absence: Absence,
+    absence: NodeDowntimes,
     /// The catalog view's revision before the last reconcile pass.
     seen: Revision,
 }
 
-impl Passes<'_> {
+impl ReconcileLoop<'_> {
     /// Runs one reconcile pass over the changed resources, or over all. True if any catalog change was due.
     async fn run(&mut self, only: Option<ChangedKeys>) -> bool {
         self.seen = self.view.revision();
@@ -166,7 +170,7 @@ impl Passes<'_> {
     }
 
     async fn decide(&mut self, only: Option<ChangedKeys>) -> Result<bool, CatalogError> {
-        let Passes {
+        let ReconcileLoop {
             replica,
             view,
             controller,
@@ -178,13 +182,14 @@ impl Passes<'_> {
         let Ok(sessions) = replica.sessions() else {
             return Ok(false);
         };
-        if replica.may_be_deaf(&sessions) || view.read::<AwaitedNodes>(AwaitedNodes::ID)?.is_some()
+        if replica.may_be_isolated(&sessions)
+            || view.read::<AwaitedNodes>(AwaitedNodes::ID)?.is_some()
         {
             return Ok(false);
         }
         let term = sessions.term;
         let away = absence.note(&sessions, Instant::now());
-        let roster = Roster::new(view, sessions, away)?;
+        let roster = NodeRoster::new(view, sessions, away)?;
         let plans = match &only {
             Some(changed) => controller.plans_for(view, roster, changed)?,
             None => controller.plans(view, roster)?,

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use quorate_base::{Backoff, UnixMillis};
 
 use crate::error::CatalogError;
-use crate::polling::{Polling, until_tick};
+use crate::polling::{PollingSchedule, until_tick};
 use crate::view::View;
 
 /// The polling interval for a member in its desired state.
@@ -30,7 +30,7 @@ const REGISTER_AGAIN: Duration = Duration::from_millis(300);
 
 /// The result of one reconcile pass over a node's copy of a database or cache (a member).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Progress {
+pub enum ReconcileOutcome {
     /// A reconcile step was executed, so the member is polled again at once.
     Done,
     /// The database or cache copy is in its desired state.
@@ -46,12 +46,12 @@ pub enum Progress {
 }
 
 /// A node's copy of a database or cache, which the agent's loop reconciles.
-pub trait Driven: Send + 'static {
+pub trait DrivenMember: Send + 'static {
     /// The error of a failed reconcile step.
     type Error: Display + Send;
 
     /// Polls the member's state, and executes the next step.
-    fn poll(&mut self) -> impl Future<Output = Result<Progress, Self::Error>> + Send;
+    fn poll(&mut self) -> impl Future<Output = Result<ReconcileOutcome, Self::Error>> + Send;
 
     /// The catalog keys, as for [`View::watch`], whose changes must wake this member's reconcile loop at once. There is at least
     /// one.
@@ -69,7 +69,12 @@ pub trait Driven: Send + 'static {
 }
 
 /// Runs a member's reconcile loop until the member is gone, or until `stop`.
-async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: CancellationToken) {
+async fn drive(
+    mut member: impl DrivenMember,
+    view: View,
+    polling: PollingSchedule,
+    stop: CancellationToken,
+) {
     let mut counted = None;
     let mut inputs = member.inputs();
     let mut wakeup = view.watch(&inputs);
@@ -82,28 +87,28 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
             step = member.poll() => step,
         };
         let failed = step.is_err();
-        if matches!(step, Ok(Progress::Asleep)) {
+        if matches!(step, Ok(ReconcileOutcome::Asleep)) {
             counted = None;
         } else {
             counted.get_or_insert_with(|| polling.count_member());
         }
         let pause = match step {
-            Ok(Progress::Gone) => return,
-            Ok(Progress::Done) => {
+            Ok(ReconcileOutcome::Gone) => return,
+            Ok(ReconcileOutcome::Done) => {
                 backoff = FAILED_STEP_BACKOFF;
                 continue;
             }
-            Ok(Progress::Steady) => {
+            Ok(ReconcileOutcome::Steady) => {
                 backoff = FAILED_STEP_BACKOFF;
                 POLL_EVERY
             }
-            Ok(Progress::Idle) => {
+            Ok(ReconcileOutcome::Idle) => {
                 backoff = FAILED_STEP_BACKOFF;
                 until_tick(UnixMillis::now(), polling.idle_period())
             }
-            Ok(Progress::Asleep) => Duration::MAX,
+            Ok(ReconcileOutcome::Asleep) => Duration::MAX,
             // Do not reset the retry backoff while waiting: the wait may be a part of retrying a failed step.
-            Ok(Progress::Waiting) => WAIT_EVERY,
+            Ok(ReconcileOutcome::Waiting) => WAIT_EVERY,
             Err(e) => {
                 member.failed(e).await;
                 backoff.next_pause()
@@ -132,14 +137,14 @@ async fn drive(mut member: impl Driven, view: View, polling: Polling, stop: Canc
 /// is the catalog key prefix of the records that place members.
 pub async fn drive_all<K, D>(
     view: &View,
-    polling: &Polling,
+    polling: &PollingSchedule,
     table: String,
     stop: &CancellationToken,
     here: impl Fn() -> BTreeSet<K>,
     member: impl Fn(&K) -> Option<D>,
 ) where
     K: Ord + Debug,
-    D: Driven,
+    D: DrivenMember,
 {
     let mut driving: BTreeMap<K, JoinHandle<()>> = BTreeMap::new();
     let mut wakeup = view.watch(&[table]);
@@ -202,17 +207,17 @@ mod tests {
 
     /// The scripted results of a mock member's reconcile steps, and a log of the calls that it received.
     #[derive(Clone, Default)]
-    struct Script {
-        answers: Arc<Mutex<Vec<Result<Progress, String>>>>,
+    struct MockMemberScript {
+        answers: Arc<Mutex<Vec<Result<ReconcileOutcome, String>>>>,
         reports: Arc<Mutex<Vec<(u128, String)>>>,
     }
 
-    struct Member {
-        script: Script,
+    struct MockMember {
+        script: MockMemberScript,
         began: Instant,
     }
 
-    impl Member {
+    impl MockMember {
         fn note(&self, what: &str) {
             let at = self.began.elapsed().as_millis();
             self.script
@@ -223,13 +228,13 @@ mod tests {
         }
     }
 
-    impl Driven for Member {
+    impl DrivenMember for MockMember {
         type Error = String;
 
-        async fn poll(&mut self) -> Result<Progress, String> {
+        async fn poll(&mut self) -> Result<ReconcileOutcome, String> {
             self.note("look");
             let mut answers = self.script.answers.lock().unwrap();
-            answers.pop().unwrap_or(Ok(Progress::Steady))
+            answers.pop().unwrap_or(Ok(ReconcileOutcome::Steady))
         }
 
         fn inputs(&self) -> Vec<String> {
@@ -249,12 +254,12 @@ mod tests {
         }
     }
 
-    fn member(answers: &[Result<Progress, String>]) -> (Script, Member) {
-        let script = Script::default();
+    fn member(answers: &[Result<ReconcileOutcome, String>]) -> (MockMemberScript, MockMember) {
+        let script = MockMemberScript::default();
         let reversed = answers.iter().rev().cloned();
         script.answers.lock().unwrap().extend(reversed);
         let began = Instant::now();
-        let member = Member {
+        let member = MockMember {
             script: script.clone(),
             began,
         };
@@ -267,13 +272,19 @@ mod tests {
         let answers = [
             refused(),
             refused(),
-            Ok(Progress::Done),
+            Ok(ReconcileOutcome::Done),
             refused(),
-            Ok(Progress::Gone),
+            Ok(ReconcileOutcome::Gone),
         ];
         let (script, member) = member(&answers);
         let view = Catalog::in_memory().view().clone();
-        drive(member, view, Polling::default(), CancellationToken::new()).await;
+        drive(
+            member,
+            view,
+            PollingSchedule::default(),
+            CancellationToken::new(),
+        )
+        .await;
         let reported = script.reports.lock().unwrap();
         let polls = reported.iter().filter(|(_, what)| what == "look");
         let at: Vec<u128> = polls.map(|(at, _)| *at).collect();
@@ -291,7 +302,7 @@ mod tests {
         let member = Mutex::new(Some(first));
         let stop = CancellationToken::new();
         let view = Catalog::in_memory().view().clone();
-        let polling = Polling::default();
+        let polling = PollingSchedule::default();
         let ending = stop.clone();
         tokio::join!(
             drive_all(

@@ -96,7 +96,7 @@ impl Record for Endpoint {
 
 /// Allocates the listening addresses of new endpoints. The gateway that handles the API call listens before the catalog records
 /// one.
-pub trait EndpointPorts: Send + Sync {
+pub trait EndpointAllocator: Send + Sync {
     /// Reserves `wanted` when it is free, else its port at another address, else a port of the configured range.
     /// The listener is held until an endpoint with this address appears in the catalog, or for a bounded
     /// time. None when everything is taken.

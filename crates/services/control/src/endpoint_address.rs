@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// An endpoint's listening address: a port on the gateway's shared IP address, or on a further one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(from = "Written", into = "Written")]
+#[serde(from = "SerializedAddress", into = "SerializedAddress")]
 pub struct EndpointAddress {
     /// The endpoint's own IP address; none for the shared `endpoint_address`, which each gateway configures for itself.
     pub host: Option<IpAddr>,
@@ -48,16 +48,16 @@ impl fmt::Display for EndpointAddress {
 /// The serialized form of an endpoint's address. Older catalog records have only a port number.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
-enum Written {
+enum SerializedAddress {
     Port(u16),
     Own(SocketAddr),
 }
 
-impl From<Written> for EndpointAddress {
-    fn from(written: Written) -> EndpointAddress {
+impl From<SerializedAddress> for EndpointAddress {
+    fn from(written: SerializedAddress) -> EndpointAddress {
         match written {
-            Written::Port(port) => port.into(),
-            Written::Own(address) => EndpointAddress {
+            SerializedAddress::Port(port) => port.into(),
+            SerializedAddress::Own(address) => EndpointAddress {
                 host: Some(address.ip()),
                 port: address.port(),
             },
@@ -65,11 +65,11 @@ impl From<Written> for EndpointAddress {
     }
 }
 
-impl From<EndpointAddress> for Written {
-    fn from(address: EndpointAddress) -> Written {
+impl From<EndpointAddress> for SerializedAddress {
+    fn from(address: EndpointAddress) -> SerializedAddress {
         match address.host {
-            None => Written::Port(address.port),
-            Some(host) => Written::Own(SocketAddr::new(host, address.port)),
+            None => SerializedAddress::Port(address.port),
+            Some(host) => SerializedAddress::Own(SocketAddr::new(host, address.port)),
         }
     }
 }

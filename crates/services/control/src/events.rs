@@ -9,7 +9,7 @@ use quorate_base::UnixMillis;
 
 use crate::error::CatalogError;
 use crate::record::Record;
-use crate::replica::Replica;
+use crate::replica::CatalogReplica;
 use crate::txn::Txn;
 use crate::view::View;
 
@@ -22,7 +22,7 @@ const TRIM_BATCH_MAX: usize = 200;
 const TRIM_EVERY: Duration = Duration::from_secs(300);
 
 /// A catalog record of an event, with its timestamp.
-pub trait Dated: Record {
+pub trait TimestampedEvent: Record {
     /// When the event happened.
     fn at(&self) -> UnixMillis;
 }
@@ -34,7 +34,7 @@ pub fn event_id(at: UnixMillis) -> String {
 }
 
 /// Removes a service's events that are too old or too many, whenever this node leads the catalog. Runs until the future is dropped.
-pub async fn forget_old_events<E: Dated>(replica: Arc<Replica>) {
+pub async fn forget_old_events<E: TimestampedEvent>(replica: Arc<CatalogReplica>) {
     let view = replica.catalog().view().clone();
     loop {
         tokio::time::sleep(TRIM_EVERY).await;
@@ -53,7 +53,10 @@ pub async fn forget_old_events<E: Dated>(replica: Arc<Replica>) {
 }
 
 /// Removes a first batch of the events that are too old or too many; none when there are none.
-fn old_events<E: Dated>(view: &View, now: UnixMillis) -> Result<Option<Txn>, CatalogError> {
+fn old_events<E: TimestampedEvent>(
+    view: &View,
+    now: UnixMillis,
+) -> Result<Option<Txn>, CatalogError> {
     let events = view.list::<E>()?;
     let too_many = events.len().saturating_sub(KEPT_MAX);
     let old = events
@@ -73,14 +76,14 @@ mod tests {
     use crate::catalog::Catalog;
 
     #[derive(Debug, Clone, Serialize, Deserialize)]
-    struct Rang(UnixMillis);
+    struct TestEvent(UnixMillis);
 
-    impl Record for Rang {
+    impl Record for TestEvent {
         const TABLE: &'static str = "test/rang";
         const VERSION: u32 = 1;
     }
 
-    impl Dated for Rang {
+    impl TimestampedEvent for TestEvent {
         fn at(&self) -> UnixMillis {
             self.0
         }
@@ -92,12 +95,14 @@ mod tests {
         let now = UnixMillis(2 * KEPT_MS);
         for at in [now.0 - KEPT_MS - 1, now.0 - KEPT_MS, now.0] {
             let id = event_id(UnixMillis(at));
-            let event = Rang(UnixMillis(at));
+            let event = TestEvent(UnixMillis(at));
             catalog.commit(Txn::new().put(&id, &event)).await.unwrap();
         }
-        let txn = old_events::<Rang>(catalog.view(), now).unwrap().unwrap();
+        let txn = old_events::<TestEvent>(catalog.view(), now)
+            .unwrap()
+            .unwrap();
         catalog.commit(txn).await.unwrap();
-        assert_eq!(catalog.view().list::<Rang>().unwrap().len(), 2);
-        assert_eq!(old_events::<Rang>(catalog.view(), now).unwrap(), None);
+        assert_eq!(catalog.view().list::<TestEvent>().unwrap().len(), 2);
+        assert_eq!(old_events::<TestEvent>(catalog.view(), now).unwrap(), None);
     }
 }

@@ -13,7 +13,7 @@ use crate::view::View;
 
 /// One resource's endpoints and listening servers, with the security groups that it names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Exposure {
+pub struct NetworkExposure {
     /// `KIND/NAME`, as in `instance/shop`.
     pub resource: String,
     /// The ids of the resource's security groups.
@@ -63,7 +63,7 @@ impl ExposedEndpoint {
 pub type AddressChanges = BTreeMap<EndpointAddress, EndpointAddress>;
 
 /// A service whose resources have endpoints.
-pub trait ExposingService: Sync {
+pub trait ServiceWithEndpoints: Sync {
     /// The catalog keys that the exposures depend on, as for [`View::watch`].
     fn keys(&self) -> Vec<String>;
 
@@ -71,7 +71,7 @@ pub trait ExposingService: Sync {
     ///
     /// # Errors
     /// The catalog cannot be read.
-    fn exposures(&self, view: &View) -> Result<Vec<Exposure>, CatalogError>;
+    fn exposures(&self, view: &View) -> Result<Vec<NetworkExposure>, CatalogError>;
 
     /// Adds the writes to `txn` that give the service's resources these addresses.
     ///

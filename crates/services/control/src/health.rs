@@ -23,19 +23,20 @@ use futures_util::future::join_all;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, MissedTickBehavior};
 
-use quorate_base::{Boxed, UnixMillis};
+use quorate_base::{BoxedFuture, UnixMillis};
 use quorate_consensus::Voter;
-use quorate_region::transport::{CallError, Caller, Requester, Router};
+use quorate_region::transport::{RpcClient, RpcError, RpcPeer, RpcRouter};
 
-use self::flapping::FlapWatch;
+use self::flapping::FlapDamper;
 use self::packet_loss::{RETRANSMITTED_AFTER, loses_packets};
 use self::verdict::{
-    Debounce, Fault, LeaseStatus, PeerProbe, decide_fault, is_cut_off, link_fault, standing_of,
+    FaultDebouncer, HostFault, LeaseStatus, PeerProbe, decide_fault, is_cut_off, link_fault,
+    standing_of,
 };
 use crate::config::LeaseConfig;
 use crate::lease::Lease;
 use crate::polling::{next_tick, until_tick};
-use crate::replica::Replica;
+use crate::replica::CatalogReplica;
 
 const ECHO: &str = "node.echo";
 const DIAL_BACK: &str = "node.dial-back";
@@ -60,7 +61,7 @@ impl HealthCheck {
         folder: &Path,
         address: SocketAddr,
         config: LeaseConfig,
-        router: &mut Router,
+        router: &mut RpcRouter,
     ) -> Arc<HealthCheck> {
         let check = Arc::new(HealthCheck {
             file: folder.join("health-check"),
@@ -72,11 +73,11 @@ impl HealthCheck {
             writing_since: Mutex::default(),
         });
         let requested = check.clone();
-        router.on(ECHO, move |_: Requester, payload: Bytes| {
+        router.on(ECHO, move |_: RpcPeer, payload: Bytes| {
             std::future::ready(Ok((requested.local_fault().is_some(), payload)))
         });
         let requested = check.clone();
-        router.on(DIAL_BACK, move |_: Requester, address: SocketAddr| {
+        router.on(DIAL_BACK, move |_: RpcPeer, address: SocketAddr| {
             let connecting = tokio::time::timeout(requested.round / 2, TcpStream::connect(address));
             let standing = *requested.standing();
             async move { Ok((matches!(connecting.await, Ok(Ok(_))), standing)) }
@@ -88,16 +89,16 @@ impl HealthCheck {
     pub fn run(
         self: Arc<Self>,
         peers: Vec<Voter>,
-        caller: Arc<Caller>,
+        caller: Arc<RpcClient>,
         lease: Lease,
-        replica: Option<Arc<Replica>>,
-    ) -> Boxed<'static, ()> {
+        replica: Option<Arc<CatalogReplica>>,
+    ) -> BoxedFuture<'static, ()> {
         Box::pin(async move {
-            let on_change = |fault: Option<Fault>| {
+            let on_change = |fault: Option<HostFault>| {
                 caller.set_muted(fault.is_some());
                 // Repeated network isolation alone does not stop this node's engines. The other hosts may be down, and this node's
                 // caches may be the last copies.
-                lease.set_withdrawn(fault.is_some_and(|fault| fault != Fault::IsolatedAgain));
+                lease.set_withdrawn(fault.is_some_and(|fault| fault != HostFault::IsolatedAgain));
                 // Make this node's agents poll quickly, as if every peer had failed. A node that has withdrawn from the region
                 // reaches no peer.
                 peers
@@ -122,15 +123,15 @@ impl HealthCheck {
     async fn compare(
         &self,
         peers: &[Voter],
-        caller: &Caller,
+        caller: &RpcClient,
         lease: &Lease,
-        on_change: impl Fn(Option<Fault>),
+        on_change: impl Fn(Option<HostFault>),
     ) {
         // Use a separate connection for each probe size, because a lost packet blocks its whole connection.
         let small = &caller.never_muted();
         let large = &caller.never_muted();
-        let mut verdict = Debounce::default();
-        let mut flaps = FlapWatch::default();
+        let mut verdict = FaultDebouncer::default();
+        let mut flaps = FlapDamper::default();
         let mut lasting = None;
         let mut reported = None;
         let mut last = vec![PeerProbe::default(); peers.len()];
@@ -156,7 +157,7 @@ impl HealthCheck {
             let standing = standing_of(lease.is_held(), &flaps, &probes);
             *self.standing() = standing;
             let fault = decide_fault(self.local_fault(), &probes)
-                .or(is_cut_off(standing, &probes).then_some(Fault::CutOff));
+                .or(is_cut_off(standing, &probes).then_some(HostFault::CutOff));
             if verdict.flips(fault.is_some()) {
                 lasting = fault;
             }
@@ -172,8 +173,8 @@ impl HealthCheck {
         &self,
         peer: &Voter,
         last: &PeerProbe,
-        small: &Caller,
-        large: &Caller,
+        small: &RpcClient,
+        large: &RpcClient,
     ) -> PeerProbe {
         let began = Instant::now();
         let dial_back = small.call(
@@ -190,7 +191,7 @@ impl HealthCheck {
         );
         let (has_connected, standing) = match dialed {
             // A refused RPC comes from a live node of an earlier release, which may need this node for its quorum.
-            Err(CallError::Refused { .. }) => (None, Some(LeaseStatus::Lapsed)),
+            Err(RpcError::Refused { .. }) => (None, Some(LeaseStatus::Lapsed)),
             dialed => dialed.ok().unzip(),
         };
         PeerProbe {
@@ -213,7 +214,7 @@ impl HealthCheck {
 
     /// Sends an echo request, and returns whether the peer reports a fault of its own host. None without an answer; a node of an
     /// earlier release never gives one.
-    async fn echo(&self, caller: &Caller, peer: &Voter, payload: &'static [u8]) -> Option<bool> {
+    async fn echo(&self, caller: &RpcClient, peer: &Voter, payload: &'static [u8]) -> Option<bool> {
         let payload = Bytes::from_static(payload);
         let answer =
             caller.call::<_, (bool, Bytes)>(&peer.node, peer.address, ECHO, &payload, self.round);
@@ -249,17 +250,17 @@ impl HealthCheck {
         *self.writing_since.lock().expect("no holder panics") = since;
     }
 
-    fn local_fault(&self) -> Option<Fault> {
+    fn local_fault(&self) -> Option<HostFault> {
         if self.is_exhausted.load(Ordering::Relaxed) {
-            return Some(Fault::Exhausted);
+            return Some(HostFault::Exhausted);
         }
         if self.loses_packets.load(Ordering::Relaxed) {
-            return Some(Fault::LosesPackets);
+            return Some(HostFault::LosesPackets);
         }
         let since = self.writing_since.lock().expect("no holder panics");
         since
             .is_some_and(|since| since.elapsed() > self.round)
-            .then_some(Fault::HungDisk)
+            .then_some(HostFault::HungDisk)
     }
 }
 

@@ -12,28 +12,28 @@ use tokio::time::Instant;
 
 use quorate_base::{NodeId, Revision};
 use quorate_consensus::Voter;
-use quorate_region::transport::Caller;
+use quorate_region::transport::RpcClient;
 
 use crate::config::LeaseConfig;
-use crate::leader::{LeaderCalls, Repeat};
-use crate::messages::{Observations, RENEW, RenewQuestion, URGENT, WARNING};
-use crate::polling::Polling;
+use crate::leader_client::{CatalogLeaderClient, RpcRetrySafety};
+use crate::messages::{LeaseRenewalRequest, NodeStatusReports, RENEW, URGENT, WARNING};
+use crate::polling::PollingSchedule;
 use crate::recent_ports::RecentPorts;
 use crate::view::View;
 
 /// Keeps a node's session alive. Cheap to clone.
 #[derive(Clone)]
 pub struct Lease {
-    shared: Arc<Shared>,
+    shared: Arc<NodeLeaseState>,
 }
 
-struct Shared {
+struct NodeLeaseState {
     config: LeaseConfig,
-    observed: Mutex<Observations>,
+    observed: Mutex<NodeStatusReports>,
     now: Notify,
     until: watch::Sender<Option<Instant>>,
     is_withdrawn: AtomicBool,
-    polling: Polling,
+    polling: PollingSchedule,
     ports: RecentPorts,
 }
 
@@ -42,13 +42,13 @@ impl Lease {
     #[must_use]
     pub fn new(config: LeaseConfig) -> Lease {
         Lease {
-            shared: Arc::new(Shared {
+            shared: Arc::new(NodeLeaseState {
                 config,
                 observed: Mutex::default(),
                 now: Notify::new(),
                 until: watch::Sender::new(None),
                 is_withdrawn: AtomicBool::new(false),
-                polling: Polling::default(),
+                polling: PollingSchedule::default(),
                 ports: RecentPorts::default(),
             }),
         }
@@ -62,7 +62,7 @@ impl Lease {
 
     /// The polling rates and failure alerts that all agents on this node share.
     #[must_use]
-    pub fn polling(&self) -> &Polling {
+    pub fn polling(&self) -> &PollingSchedule {
         &self.shared.polling
     }
 
@@ -123,7 +123,7 @@ impl Lease {
     /// # Panics
     /// When a holder of the lock has panicked.
     #[must_use]
-    pub fn observed(&self) -> Observations {
+    pub fn observed(&self) -> NodeStatusReports {
         let observed = self.shared.observed.lock();
         observed.expect("no holder of the lock panics").clone()
     }
@@ -135,9 +135,9 @@ impl Lease {
     }
 
     /// Renews the session until the future is dropped.
-    pub async fn keep(&self, node: NodeId, voters: Vec<Voter>, caller: Arc<Caller>, view: View) {
-        let leader = LeaderCalls::new(Arc::new(caller.separate()), voters);
-        let Shared {
+    pub async fn keep(&self, node: NodeId, voters: Vec<Voter>, caller: Arc<RpcClient>, view: View) {
+        let leader = CatalogLeaderClient::new(Arc::new(caller.separate()), voters);
+        let NodeLeaseState {
             config,
             observed,
             now,
@@ -146,15 +146,19 @@ impl Lease {
         } = &*self.shared;
         loop {
             let sent = Instant::now();
-            let question = RenewQuestion {
+            let question = LeaseRenewalRequest {
                 node: node.clone(),
                 observed: observed
                     .lock()
                     .expect("no holder of the lock panics")
                     .clone(),
             };
-            let answer =
-                leader.ask::<_, Revision>(RENEW, &question, Repeat::Harmless, config.lease() / 2);
+            let answer = leader.ask::<_, Revision>(
+                RENEW,
+                &question,
+                RpcRetrySafety::Harmless,
+                config.lease() / 2,
+            );
             match answer.await {
                 Ok(revision) => {
                     // No timeout: a node that cannot follow the catalog cannot serve, so its session must expire too.

@@ -3,18 +3,17 @@
 //! Owns the region's replicated state, and the leases that let nodes act on it. Must not know what any record means:
 //! services own their record types and put them here as bytes.
 
-mod absence;
-mod attempts;
 mod catalog;
+mod catalog_draft;
 mod change_log;
 mod clock;
 mod config;
+mod conflict_retry;
 mod controller;
-mod deaths;
-mod directory;
-mod disk_stamp;
-mod draft;
+mod disk_rollback;
+mod draining_nodes;
 mod driver;
+mod duplicate_node;
 mod endpoint;
 mod endpoint_address;
 mod endpoint_host;
@@ -23,75 +22,80 @@ mod error;
 mod events;
 mod exposure;
 mod health;
-mod leader;
+mod heavy_work_queue;
+mod leader_client;
 mod lease;
-mod leaving;
-mod links;
-mod machine;
-mod memory;
+mod memory_backend;
 mod messages;
-mod mirror;
+mod node_directory;
+mod node_downtime;
+mod node_exits;
 mod node_record;
 mod polling;
 mod port_table;
 mod recent_ports;
 mod record;
 mod recovery;
-mod remote;
+mod region_links;
+mod remote_catalog;
 mod replica;
 mod roster;
 mod secret;
 mod sessions;
+mod state_machine;
 mod store;
-mod turns;
-mod twin;
+mod table_cache;
 mod txn;
 mod view;
 mod watchers;
 
-pub use absence::Absence;
-pub use attempts::{Contested, retry};
-pub use catalog::{Backend, Boxed, Catalog};
+pub use catalog::{BoxedFuture, Catalog, CatalogBackend};
+pub use catalog_draft::CatalogDraft;
 pub use change_log::ChangedKeys;
 pub use clock::{keep_time, serve_clocks};
 pub use config::LeaseConfig;
-pub use controller::{Controller, Plan, run_controller};
-pub use deaths::{OnEnd, answers, refuses, stay, watch_deaths};
-pub use directory::{DIRECTORY_ID, certificate_names, follow_directory, gateway_names};
-pub use disk_stamp::{DiskStamp, DiskStamper, Rollback, StampError};
-pub use draft::Draft;
-pub use driver::{Driven, Progress, drive_all, register};
-pub use endpoint::{ClusterConfiguration, Endpoint, EndpointPorts, EndpointProtocol};
+pub use conflict_retry::{MaybeConflict, retry};
+pub use controller::{Controller, PlannedChange, run_controller};
+pub use disk_rollback::{
+    DiskRollback, DiskRollbackDetector, RollbackCounter, RollbackCounterError,
+};
+pub use draining_nodes::DrainingNode;
+pub use driver::{DrivenMember, ReconcileOutcome, drive_all, register};
+pub use duplicate_node::has_duplicate;
+pub use endpoint::{ClusterConfiguration, Endpoint, EndpointAllocator, EndpointProtocol};
 pub use endpoint_address::EndpointAddress;
 pub use endpoint_host::EndpointHost;
 pub use endpoint_name::{
     NAME_DOMAINS, api_name, configuration_alias, endpoint_name, name_patterns,
 };
 pub use error::CatalogError;
-pub use events::{Dated, event_id, forget_old_events};
-pub use exposure::{AddressChanges, ExposedEndpoint, ExposingService, Exposure, readdress_table};
+pub use events::{TimestampedEvent, event_id, forget_old_events};
+pub use exposure::{
+    AddressChanges, ExposedEndpoint, NetworkExposure, ServiceWithEndpoints, readdress_table,
+};
 pub use health::HealthCheck;
+pub use heavy_work_queue::{HeavyWorkKind, HeavyWorkQueue, HeavyWorkTicket, QUEUED};
 pub use lease::Lease;
-pub use leaving::Leaving;
-pub use links::{Link, LinkError, Links};
-pub use messages::{Observations, Session, Sessions};
-pub use mirror::Mirror;
+pub use messages::{NodeSession, NodeSessions, NodeStatusReports};
+pub use node_directory::{DIRECTORY_ID, certificate_names, follow_directory, gateway_names};
+pub use node_downtime::NodeDowntimes;
+pub use node_exits::{NodeExitCallback, answers, refuses, serve_exit_watch, watch_exits};
 pub use node_record::NodeRecord;
-pub use polling::{Polling, keep_recording, next_tick};
+pub use polling::{PollingSchedule, keep_recording, next_tick};
 pub use port_table::{PortClaim, PortTable};
 pub use recent_ports::RecentPorts;
-pub use record::{Record, Stored, key_of};
+pub use record::{Record, StoredRecord, key_of};
 pub use recovery::{
-    Archived, AwaitedNodes, BackupDamage, DamageRemedy, Objects, Recoverable, RecoveryPlan,
-    RestoreProgress, is_object_of,
+    ArchivedBackup, AwaitedNodes, BackupDamage, BackupObjects, DamageRemedy, RecoveryHooks,
+    RecoveryPlan, RestoreProgress, is_object_of,
 };
-pub use remote::Remote;
-pub use replica::Replica;
-pub use roster::Roster;
+pub use region_links::{LinkError, RegionLink, RegionLinks};
+pub use remote_catalog::RemoteCatalog;
+pub use replica::CatalogReplica;
+pub use roster::NodeRoster;
 pub use secret::RegionSecret;
 pub use sessions::SessionTable;
-pub use store::{Change, Entry, Outcome, Store};
-pub use turns::{QUEUED, Turn, Turns, Work};
-pub use twin::has_twin;
+pub use store::{CatalogEntry, CatalogStore, KeyChange, TxnOutcome};
+pub use table_cache::CatalogTableCache;
 pub use txn::Txn;
 pub use view::View;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{NodeId, Revision};
 use quorate_consensus::Voter;
 
-use crate::store::{Change, Store};
+use crate::store::{CatalogStore, KeyChange};
 
 pub(crate) const COMMIT: &str = "catalog.commit";
 pub(crate) const BARRIER: &str = "catalog.barrier";
@@ -24,7 +24,7 @@ pub(crate) const URGENT: &str = "urgent";
 
 /// A voter's reply to a request that only the catalog's leader can answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum FromLeader<T> {
+pub(crate) enum LeaderReply<T> {
     /// This voter is the catalog's leader, and this is its answer.
     Answer(T),
     /// This voter is not the catalog's leader. The named voter may be.
@@ -35,36 +35,36 @@ pub(crate) enum FromLeader<T> {
 
 /// Asks for what changed after a revision.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct WatchQuestion {
+pub(crate) struct WatchRequest {
     /// The revision of the caller's catalog view.
     pub(crate) since: Revision,
 }
 
 /// The reply to a watch request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum WatchAnswer {
+pub(crate) enum WatchResponse {
     /// All changes after the request's revision, up to this one.
-    Changes(Revision, Vec<Change>),
+    Changes(Revision, Vec<KeyChange>),
     /// The whole catalog, sent when the voter no longer has the individual changes.
-    Whole(Store),
+    Whole(CatalogStore),
 }
 
 /// A node's status reports on its engines, by a key that the service chose. They are opaque to this crate. `Bytes` serializes like
 /// a `Vec<u8>`, but is read in one piece, not byte by byte.
-pub type Observations = BTreeMap<String, Bytes>;
+pub type NodeStatusReports = BTreeMap<String, Bytes>;
 
 /// Renews a node's session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RenewQuestion {
+pub(crate) struct LeaseRenewalRequest {
     /// The node that renews: it must be the caller.
     pub(crate) node: NodeId,
     /// All of the node's current status reports.
-    pub(crate) observed: Observations,
+    pub(crate) observed: NodeStatusReports,
 }
 
 /// A session as the leader sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Session {
+pub struct NodeSession {
     /// The node that the session belongs to.
     pub node: NodeId,
     /// Whether the node's lease may still be in force.
@@ -74,10 +74,10 @@ pub struct Session {
     /// Milliseconds since the last renewal; none when this leader has not heard of it.
     pub silent_ms: Option<u64>,
     /// The status reports from the node's last session renewal.
-    pub observed: Observations,
+    pub observed: NodeStatusReports,
 }
 
-impl Session {
+impl NodeSession {
     /// The node's warnings for the operator, by their subjects; none while it is down.
     #[must_use]
     pub fn warnings(&self) -> BTreeMap<String, String> {
@@ -97,11 +97,11 @@ impl Session {
 
 /// The sessions of all nodes, as the catalog's leader sees them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sessions {
+pub struct NodeSessions {
     /// The leader that sent this reply.
     pub leader: NodeId,
     /// The leader's Raft term.
     pub term: u64,
     /// Every registered node.
-    pub sessions: Vec<Session>,
+    pub sessions: Vec<NodeSession>,
 }

@@ -11,8 +11,8 @@ use crate::catalog::Catalog;
 use crate::endpoint::Endpoint;
 use crate::endpoint_address::EndpointAddress;
 use crate::error::CatalogError;
-use crate::mirror::Mirror;
 use crate::record::Record;
+use crate::table_cache::CatalogTableCache;
 use crate::txn::Txn;
 use crate::view::View;
 
@@ -32,8 +32,8 @@ impl Record for PortClaim {
 /// A snapshot of the addresses of a region's endpoints.
 #[derive(Debug, Clone)]
 pub struct PortTable {
-    claims: Arc<Mirror<PortClaim>>,
-    endpoints: Arc<Mirror<Endpoint>>,
+    claims: Arc<CatalogTableCache<PortClaim>>,
+    endpoints: Arc<CatalogTableCache<Endpoint>>,
 }
 
 impl PortTable {

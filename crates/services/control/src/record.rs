@@ -26,7 +26,7 @@ pub trait Record: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {
         None
     }
 
-    /// Values other than its id under which a [`Mirror`](crate::Mirror) finds this record.
+    /// Values other than its id under which a [`CatalogTableCache`](crate::CatalogTableCache) finds this record.
     fn index_keys(&self) -> Vec<&str> {
         Vec::new()
     }
@@ -34,7 +34,7 @@ pub trait Record: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {
 
 /// A record with its place in the catalog and the revision that wrote it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Stored<R> {
+pub struct StoredRecord<R> {
     /// Id within the record's table.
     pub id: String,
     /// The revision that wrote this version of the record. A replacement is conditional on it.
@@ -50,20 +50,20 @@ pub fn key_of<R: Record>(id: &str) -> String {
 }
 
 #[derive(Serialize)]
-struct EnvelopeOut<'a, R> {
+struct RecordEnvelopeOut<'a, R> {
     v: u32,
     r: &'a R,
 }
 
 #[derive(Deserialize)]
-struct EnvelopeIn {
+struct RecordEnvelopeIn {
     v: u32,
     r: Value,
 }
 
 /// The stored form of a record.
 pub(crate) fn encode<R: Record>(record: &R) -> Bytes {
-    let encoded = serde_json::to_vec(&EnvelopeOut {
+    let encoded = serde_json::to_vec(&RecordEnvelopeOut {
         v: R::VERSION,
         r: record,
     });
@@ -81,7 +81,7 @@ pub(crate) fn decode<R: Record>(key: &str, bytes: &[u8]) -> Result<R, CatalogErr
         key: key.to_owned(),
         why,
     };
-    let envelope: EnvelopeIn =
+    let envelope: RecordEnvelopeIn =
         serde_json::from_slice(bytes).map_err(|e| unreadable(e.to_string()))?;
     let value = match envelope.v {
         v if v == R::VERSION => envelope.r,

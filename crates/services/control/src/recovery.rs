@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::{AccountId, NodeId, RegionName, UnixMillis, ZoneName};
 
-use crate::draft::Draft;
+use crate::catalog_draft::CatalogDraft;
 use crate::error::CatalogError;
 use crate::record::Record;
 use crate::view::View;
@@ -14,7 +14,7 @@ use crate::view::View;
 /// A service's part in a recovery. It only rewrites records: its controller and agents then do their usual work.
 ///
 /// A method fails if this build cannot read a record.
-pub trait Recoverable: Sync {
+pub trait RecoveryHooks: Sync {
     /// The kind of resource that this service recovers, as in `instance`.
     fn kind(&self) -> &'static str;
 
@@ -25,12 +25,12 @@ pub trait Recoverable: Sync {
     fn backup_tables(&self) -> &'static [&'static str];
 
     /// Removes secrets from the catalog tables that are archived unencrypted, unless the backups' own objects contain them anyway.
-    fn redact(&self, _backups: &mut Draft) -> Result<(), CatalogError> {
+    fn redact(&self, _backups: &mut CatalogDraft) -> Result<(), CatalogError> {
         Ok(())
     }
 
     /// Removes from the catalog tables that are archived unencrypted those secrets that otherwise appear only in encrypted objects.
-    fn redact_encrypted(&self, _backups: &mut Draft) -> Result<(), CatalogError> {
+    fn redact_encrypted(&self, _backups: &mut CatalogDraft) -> Result<(), CatalogError> {
         Ok(())
     }
 
@@ -40,7 +40,7 @@ pub trait Recoverable: Sync {
     }
 
     /// Lists the service's backups that a catalog copy describes.
-    fn archived(&self, backups: &Draft) -> Result<Vec<Archived>, CatalogError>;
+    fn archived(&self, backups: &CatalogDraft) -> Result<Vec<ArchivedBackup>, CatalogError>;
 
     /// The names of the archive objects that a backup's manifest lists, or why the manifest cannot be read.
     fn parts(&self, _manifest: &[u8]) -> Result<Vec<String>, String> {
@@ -50,14 +50,14 @@ pub trait Recoverable: Sync {
     /// Adds one of another region's `backups` to a catalog, as a manual one. Returns its name there; none if that is taken.
     fn receive(
         &self,
-        backups: &Draft,
+        backups: &CatalogDraft,
         id: &str,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
     ) -> Result<Option<String>, CatalogError>;
 
     /// Ends all backups that are being written, in a catalog that resumes from an earlier state. The original region may still
     /// continue them. New ones begin automatically.
-    fn fork(&self, catalog: &mut Draft, now: UnixMillis) -> Result<(), CatalogError>;
+    fn fork(&self, catalog: &mut CatalogDraft, now: UnixMillis) -> Result<(), CatalogError>;
 
     /// Withdraws the parts of an unfinished backup or archived log that need the `missing` archive objects. New backups begin
     /// automatically.
@@ -65,8 +65,8 @@ pub trait Recoverable: Sync {
     /// Returns the key of the backup's record, if the whole backup is now unusable and must be hidden from users.
     fn lose(
         &self,
-        catalog: &mut Draft,
-        backup: &Archived,
+        catalog: &mut CatalogDraft,
+        backup: &ArchivedBackup,
         missing: &BTreeSet<String>,
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError>;
@@ -75,8 +75,8 @@ pub trait Recoverable: Sync {
     /// time may be all that is left.
     fn mend(
         &self,
-        _catalog: &mut Draft,
-        _backup: &Archived,
+        _catalog: &mut CatalogDraft,
+        _backup: &ArchivedBackup,
         _damage: &BackupDamage,
     ) -> Result<DamageRemedy, CatalogError> {
         Ok(DamageRemedy::None)
@@ -85,7 +85,7 @@ pub trait Recoverable: Sync {
     /// Rewrites the catalog so that each of the service's resources is restored from its latest backup. It is called after `fork`.
     fn restore(
         &self,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
         now: UnixMillis,
     ) -> Result<Vec<RecoveryPlan>, CatalogError>;
 
@@ -93,13 +93,13 @@ pub trait Recoverable: Sync {
     /// nodes come back empty. It is called after `fork`.
     fn survive(
         &self,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
         zone: &ZoneName,
         now: UnixMillis,
     ) -> Result<Vec<RecoveryPlan>, CatalogError>;
 
     /// A restored resource's progress.
-    fn progress(&self, catalog: &Draft, id: &str) -> Result<RestoreProgress, CatalogError>;
+    fn progress(&self, catalog: &CatalogDraft, id: &str) -> Result<RestoreProgress, CatalogError>;
 }
 
 /// The finding that an object of a backup is damaged.
@@ -128,7 +128,7 @@ pub enum DamageRemedy {
 
 /// The archive objects that the restore of one backup reads.
 #[derive(Debug, Clone, Default)]
-pub struct Objects {
+pub struct BackupObjects {
     /// The names of the archive objects.
     pub names: Vec<String>,
     /// A manifest object, which lists further objects.
@@ -137,7 +137,7 @@ pub struct Objects {
 
 /// One resource's backup in an archive: a snapshot, or a gapless stretch of archived log.
 #[derive(Debug, Clone, Serialize)]
-pub struct Archived {
+pub struct ArchivedBackup {
     /// The backup's name; none for an archived log.
     pub name: Option<String>,
     /// The resource that was backed up.
@@ -152,20 +152,20 @@ pub struct Archived {
     pub encrypted: bool,
     /// The archive objects that hold the backup.
     #[serde(skip)]
-    pub objects: Objects,
+    pub objects: BackupObjects,
 }
 
-impl Archived {
+impl ArchivedBackup {
     /// Describes a snapshot: a backup that can be restored only to the time `at`.
     #[must_use]
     pub fn snapshot(
         id: &str,
         resource: &str,
         at: UnixMillis,
-        objects: Objects,
+        objects: BackupObjects,
         encrypted: bool,
-    ) -> Archived {
-        Archived {
+    ) -> ArchivedBackup {
+        ArchivedBackup {
             encrypted,
             name: Some(id.to_owned()),
             resource: resource.to_owned(),
@@ -188,7 +188,7 @@ pub struct RecoveryPlan {
     pub source: String,
     /// The archive objects that the resource's disaster recovery reads.
     #[serde(skip)]
-    pub objects: Objects,
+    pub objects: BackupObjects,
 }
 
 impl RecoveryPlan {
@@ -201,7 +201,7 @@ impl RecoveryPlan {
             id: id.to_owned(),
             as_of: None,
             source: source.into(),
-            objects: Objects::default(),
+            objects: BackupObjects::default(),
         }
     }
 }

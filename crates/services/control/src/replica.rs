@@ -9,56 +9,56 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use quorate_base::{NodeId, Revision};
-use quorate_consensus::{Group, GroupConfig, GroupError, Leadership, Voter, voter_id};
-use quorate_region::transport::{Caller, Requester, Router};
+use quorate_consensus::{GroupConfig, GroupError, Leadership, RaftGroup, Voter, voter_id};
+use quorate_region::transport::{RpcClient, RpcPeer, RpcRouter};
 
-use crate::catalog::{Backend, Boxed, Catalog};
+use crate::catalog::{BoxedFuture, Catalog, CatalogBackend};
 use crate::config::{CATALOG_TIMEOUT, LeaseConfig, VOTER_TIMEOUT, WATCH_WAIT};
-use crate::deaths::Deaths;
 use crate::error::CatalogError;
-use crate::leader::{LeaderCalls, Repeat};
-use crate::machine::CatalogMachine;
+use crate::leader_client::{CatalogLeaderClient, RpcRetrySafety};
 use crate::messages::{
-    BARRIER, COMMIT, FromLeader, RENEW, RenewQuestion, SESSIONS, Session, Sessions, WATCH,
-    WatchAnswer, WatchQuestion,
+    BARRIER, COMMIT, LeaderReply, LeaseRenewalRequest, NodeSession, NodeSessions, RENEW, SESSIONS,
+    WATCH, WatchRequest, WatchResponse,
 };
+use crate::node_exits::NodeExits;
 use crate::node_record::NodeRecord;
 use crate::sessions::SessionTable;
-use crate::store::Outcome;
+use crate::state_machine::CatalogStateMachine;
+use crate::store::TxnOutcome;
 use crate::txn::Txn;
 use crate::view::View;
 
 /// The leader's state that controllers must react to at once: its term, and each node's liveness and a marker that changes with
 /// each of its urgent reports.
 #[derive(Clone, PartialEq)]
-pub(crate) struct UrgentState {
+pub(crate) struct ControllerWakeState {
     term: u64,
     nodes: Vec<(bool, Option<bytes::Bytes>)>,
 }
 
-impl UrgentState {
+impl ControllerWakeState {
     pub(crate) fn are_all_alive(&self) -> bool {
         self.nodes.iter().all(|(is_alive, _)| *is_alive)
     }
 }
 
 /// One Raft voter's replica of the catalog.
-pub struct Replica {
+pub struct CatalogReplica {
     own: NodeId,
-    group: Group,
-    machine: Arc<CatalogMachine>,
-    leader: LeaderCalls,
+    group: RaftGroup,
+    machine: Arc<CatalogStateMachine>,
+    leader: CatalogLeaderClient,
     lease: LeaseConfig,
     term: Mutex<Option<(u64, SessionTable)>>,
     /// The last term in which this voter, as the leader, had applied all earlier commits.
     caught_up_in: AtomicU64,
     renewed: Notify,
-    /// The session state whose changes wake the controllers at once. [`Replica::monitor_sessions`] publishes it.
-    urgent: watch::Sender<Option<UrgentState>>,
-    deaths: Deaths,
+    /// The session state whose changes wake the controllers at once. [`CatalogReplica::monitor_sessions`] publishes it.
+    urgent: watch::Sender<Option<ControllerWakeState>>,
+    deaths: NodeExits,
 }
 
-impl Replica {
+impl CatalogReplica {
     /// Opens the voter whose log is in `folder`.
     ///
     /// # Errors
@@ -69,26 +69,26 @@ impl Replica {
         folder: &'a Path,
         timing: &'a GroupConfig,
         lease: LeaseConfig,
-        caller: Arc<Caller>,
-    ) -> Boxed<'a, Result<Arc<Replica>, CatalogError>> {
+        caller: Arc<RpcClient>,
+    ) -> BoxedFuture<'a, Result<Arc<CatalogReplica>, CatalogError>> {
         Box::pin(async move {
-            let machine = Arc::new(CatalogMachine::default());
+            let machine = Arc::new(CatalogStateMachine::default());
             // Give Raft its own connections, so that its heartbeats do not queue behind Aurora's pages and DynamoDB's items.
             let for_raft = Arc::new(caller.separate());
-            let group = Group::open(own.id(), timing, folder, for_raft, machine.clone())
+            let group = RaftGroup::open(own.id(), timing, folder, for_raft, machine.clone())
                 .await
                 .map_err(unavailable)?;
-            Ok(Arc::new(Replica {
+            Ok(Arc::new(CatalogReplica {
                 own: own.node.clone(),
                 group,
                 machine,
-                leader: LeaderCalls::new(Arc::new(caller.separate()), voters),
+                leader: CatalogLeaderClient::new(Arc::new(caller.separate()), voters),
                 lease,
                 term: Mutex::new(None),
                 caught_up_in: AtomicU64::new(0),
                 renewed: Notify::new(),
                 urgent: watch::Sender::default(),
-                deaths: Deaths::default(),
+                deaths: NodeExits::default(),
             }))
         })
     }
@@ -111,25 +111,25 @@ impl Replica {
     }
 
     /// Registers the catalog's RPC handlers.
-    pub fn route(self: &Arc<Self>, router: &mut Router) {
+    pub fn route(self: &Arc<Self>, router: &mut RpcRouter) {
         self.group.route(router);
         let replica = self.clone();
-        router.on(COMMIT, move |_: Requester, txn: Txn| {
+        router.on(COMMIT, move |_: RpcPeer, txn: Txn| {
             let replica = replica.clone();
             async move { Ok(replica.commit_here(&txn).await) }
         });
         let replica = self.clone();
-        router.on(BARRIER, move |_: Requester, (): ()| {
+        router.on(BARRIER, move |_: RpcPeer, (): ()| {
             let replica = replica.clone();
             async move { Ok(replica.barrier_here().await) }
         });
         let replica = self.clone();
-        router.on(WATCH, move |_: Requester, question: WatchQuestion| {
+        router.on(WATCH, move |_: RpcPeer, question: WatchRequest| {
             let replica = replica.clone();
             async move { Ok(replica.watch_here(&question).await) }
         });
         let replica = self.clone();
-        router.on(RENEW, move |who: Requester, question: RenewQuestion| {
+        router.on(RENEW, move |who: RpcPeer, question: LeaseRenewalRequest| {
             let replica = replica.clone();
             async move {
                 if !who.is_node(&question.node) {
@@ -139,7 +139,7 @@ impl Replica {
             }
         });
         let replica = self.clone();
-        router.on(SESSIONS, move |_: Requester, (): ()| {
+        router.on(SESSIONS, move |_: RpcPeer, (): ()| {
             let replica = replica.clone();
             async move { Ok(replica.sessions_here().await) }
         });
@@ -152,11 +152,11 @@ impl Replica {
     }
 
     /// The sessions of all registered nodes, when this voter leads and a quorum confirms it.
-    pub(crate) async fn sessions_here(&self) -> FromLeader<Sessions> {
+    pub(crate) async fn sessions_here(&self) -> LeaderReply<NodeSessions> {
         match self.confirm_leadership(VOTER_TIMEOUT).await {
             Ok(_) => match self.sessions() {
-                Ok(sessions) => FromLeader::Answer(sessions),
-                Err(e) => FromLeader::NoQuorum(e.to_string()),
+                Ok(sessions) => LeaderReply::Answer(sessions),
+                Err(e) => LeaderReply::NoQuorum(e.to_string()),
             },
             Err(e) => refusal(e),
         }
@@ -168,7 +168,7 @@ impl Replica {
     /// # Errors
     /// `Unavailable` when this voter does not lead, or still replays its log. Tables that are read during the replay are from
     /// different times: a backup could seem to have no database, and be deleted.
-    pub fn sessions(&self) -> Result<Sessions, CatalogError> {
+    pub fn sessions(&self) -> Result<NodeSessions, CatalogError> {
         let leadership = self.group.leadership();
         if self.is_catching_up(&leadership) {
             return Err(CatalogError::Unavailable(String::from(
@@ -184,10 +184,10 @@ impl Replica {
                     .iter()
                     .filter_map(|stored| stored.id.parse().ok())
                     .map(|node: NodeId| table.session(&node, now, self.deaths.of(&node)))
-                    .collect::<Vec<Session>>()
+                    .collect::<Vec<NodeSession>>()
             })
             .ok_or_else(|| CatalogError::Unavailable(String::from("this voter does not lead")))?;
-        Ok(Sessions {
+        Ok(NodeSessions {
             leader: self.own.clone(),
             term: leadership.term,
             sessions,
@@ -206,34 +206,34 @@ impl Replica {
             return Err(deposed());
         }
         match self.commit_here(&txn).await {
-            FromLeader::Answer(Outcome::Committed(revision)) => {
+            LeaderReply::Answer(TxnOutcome::Committed(revision)) => {
                 reach(self.view(), revision).await?;
                 Ok(revision)
             }
-            FromLeader::Answer(Outcome::Conflict(key)) => Err(CatalogError::Conflict { key }),
-            FromLeader::Elsewhere(_) => Err(deposed()),
-            FromLeader::NoQuorum(why) => Err(CatalogError::Unavailable(why)),
+            LeaderReply::Answer(TxnOutcome::Conflict(key)) => Err(CatalogError::Conflict { key }),
+            LeaderReply::Elsewhere(_) => Err(deposed()),
+            LeaderReply::NoQuorum(why) => Err(CatalogError::Unavailable(why)),
         }
     }
 
     /// Whether the silence of nodes may be this leader's own fault, because it hears no other voter's renewals either.
-    pub(crate) fn may_be_deaf(&self, sessions: &Sessions) -> bool {
+    pub(crate) fn may_be_isolated(&self, sessions: &NodeSessions) -> bool {
         let others = self.group.other_voters();
         let mut of_voters = sessions
             .sessions
             .iter()
             .filter(|session| others.contains(&voter_id(&session.node)));
-        let is_heard = |session: &Session| {
+        let is_heard = |session: &NodeSession| {
             session
                 .silent_ms
                 .is_some_and(|ms| ms < self.lease.lease_ms / 2)
         };
-        let has_expired = |session: &Session| !session.alive && session.ended_ms.is_none();
+        let has_expired = |session: &NodeSession| !session.alive && session.ended_ms.is_none();
         sessions.sessions.iter().any(has_expired) && !others.is_empty() && !of_voters.any(is_heard)
     }
 
     /// The session state whose changes must wake the controllers at once. None unless this voter leads.
-    fn urgent_state(&self) -> Option<UrgentState> {
+    fn urgent_state(&self) -> Option<ControllerWakeState> {
         let leadership = self.group.leadership();
         let now = Instant::now();
         let nodes = self.view().table::<NodeRecord>().unwrap_or_default();
@@ -246,7 +246,7 @@ impl Replica {
                     table.urgent_mark(&node),
                 )
             };
-            UrgentState {
+            ControllerWakeState {
                 term: leadership.term,
                 nodes: nodes.map(state).collect(),
             }
@@ -275,7 +275,7 @@ impl Replica {
         }
     }
 
-    pub(crate) fn watch_urgent(&self) -> watch::Receiver<Option<UrgentState>> {
+    pub(crate) fn watch_urgent(&self) -> watch::Receiver<Option<ControllerWakeState>> {
         self.urgent.subscribe()
     }
 
@@ -322,7 +322,7 @@ impl Replica {
         self.group.allow_elections(is_allowed);
     }
 
-    pub(crate) fn deaths(&self) -> &Deaths {
+    pub(crate) fn deaths(&self) -> &NodeExits {
         &self.deaths
     }
 
@@ -331,7 +331,7 @@ impl Replica {
         self.renewed.notify_waiters();
         if self.group.leadership().leader == Some(voter_id(node)) {
             let replica = self.clone();
-            tokio::spawn(async move { replica.group.succeed().await });
+            tokio::spawn(async move { replica.group.replace_dead_leader().await });
         }
     }
 
@@ -355,25 +355,25 @@ impl Replica {
         Ok(index)
     }
 
-    async fn commit_here(&self, txn: &Txn) -> FromLeader<Outcome> {
+    async fn commit_here(&self, txn: &Txn) -> LeaderReply<TxnOutcome> {
         let command = postcard::to_vec(txn).expect("transactions are plain data");
         match self.group.propose(command, VOTER_TIMEOUT).await {
             Ok(answer) => match postcard::from_bytes(&answer) {
-                Ok(outcome) => FromLeader::Answer(outcome),
-                Err(e) => FromLeader::NoQuorum(format!("unreadable outcome: {e}")),
+                Ok(outcome) => LeaderReply::Answer(outcome),
+                Err(e) => LeaderReply::NoQuorum(format!("unreadable outcome: {e}")),
             },
             Err(e) => refusal(e),
         }
     }
 
-    async fn barrier_here(&self) -> FromLeader<Revision> {
+    async fn barrier_here(&self) -> LeaderReply<Revision> {
         match self.confirm_leadership(VOTER_TIMEOUT).await {
-            Ok(index) => FromLeader::Answer(Revision(index)),
+            Ok(index) => LeaderReply::Answer(Revision(index)),
             Err(e) => refusal(e),
         }
     }
 
-    async fn watch_here(&self, question: &WatchQuestion) -> WatchAnswer {
+    async fn watch_here(&self, question: &WatchRequest) -> WatchResponse {
         let mut wakeup = self.view().subscribe();
         // A timeout just means that nothing changed.
         let _ =
@@ -381,7 +381,7 @@ impl Replica {
         self.machine.changes_since(question.since)
     }
 
-    async fn renew_here(&self, question: RenewQuestion) -> FromLeader<Revision> {
+    async fn renew_here(&self, question: LeaseRenewalRequest) -> LeaderReply<Revision> {
         let received = Instant::now();
         let index = match self.confirm_leadership(self.lease.lease() / 2).await {
             Ok(index) => index,
@@ -392,11 +392,11 @@ impl Replica {
             table.renew(question.node, received, question.observed)
         });
         match noted {
-            None => return FromLeader::Elsewhere(None),
+            None => return LeaderReply::Elsewhere(None),
             Some(true) => self.renewed.notify_waiters(),
             Some(false) => {}
         }
-        FromLeader::Answer(Revision(index))
+        LeaderReply::Answer(Revision(index))
     }
 
     /// Calls `work` with the table of nodes' sessions for the current term, which starts empty. None when this voter does not lead.
@@ -422,36 +422,36 @@ impl Replica {
     }
 }
 
-impl Backend for Replica {
-    fn commit(&self, txn: Txn) -> Boxed<'_, Result<Outcome, CatalogError>> {
+impl CatalogBackend for CatalogReplica {
+    fn commit(&self, txn: Txn) -> BoxedFuture<'_, Result<TxnOutcome, CatalogError>> {
         Box::pin(async move {
-            let outcome: Outcome = match self.commit_here(&txn).await {
-                FromLeader::Answer(outcome) => outcome,
-                FromLeader::Elsewhere(to) => {
+            let outcome: TxnOutcome = match self.commit_here(&txn).await {
+                LeaderReply::Answer(outcome) => outcome,
+                LeaderReply::Elsewhere(to) => {
                     self.leader.hint(to.as_ref());
                     self.leader
-                        .ask(COMMIT, &txn, Repeat::Never, CATALOG_TIMEOUT)
+                        .ask(COMMIT, &txn, RpcRetrySafety::Never, CATALOG_TIMEOUT)
                         .await?
                 }
-                FromLeader::NoQuorum(why) => return Err(CatalogError::Unavailable(why)),
+                LeaderReply::NoQuorum(why) => return Err(CatalogError::Unavailable(why)),
             };
-            if let Outcome::Committed(revision) = outcome {
+            if let TxnOutcome::Committed(revision) = outcome {
                 reach(self.view(), revision).await?;
             }
             Ok(outcome)
         })
     }
 
-    fn read_barrier(&self) -> Boxed<'_, Result<(), CatalogError>> {
+    fn read_barrier(&self) -> BoxedFuture<'_, Result<(), CatalogError>> {
         Box::pin(async move {
             let revision = match self.barrier_here().await {
-                FromLeader::Answer(revision) => revision,
+                LeaderReply::Answer(revision) => revision,
                 other => {
-                    if let FromLeader::Elsewhere(to) = &other {
+                    if let LeaderReply::Elsewhere(to) = &other {
                         self.leader.hint(to.as_ref());
                     }
                     self.leader
-                        .ask(BARRIER, &(), Repeat::Harmless, CATALOG_TIMEOUT)
+                        .ask(BARRIER, &(), RpcRetrySafety::Harmless, CATALOG_TIMEOUT)
                         .await?
                 }
             };
@@ -477,9 +477,9 @@ fn unavailable(e: GroupError) -> CatalogError {
     CatalogError::Unavailable(e.to_string())
 }
 
-fn refusal<T>(e: GroupError) -> FromLeader<T> {
+fn refusal<T>(e: GroupError) -> LeaderReply<T> {
     match e {
-        GroupError::NotLeader(to) => FromLeader::Elsewhere(to),
-        GroupError::Unavailable(why) => FromLeader::NoQuorum(why),
+        GroupError::NotLeader(to) => LeaderReply::Elsewhere(to),
+        GroupError::Unavailable(why) => LeaderReply::NoQuorum(why),
     }
 }

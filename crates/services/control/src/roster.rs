@@ -8,36 +8,36 @@ use serde::de::DeserializeOwned;
 use quorate_base::NodeId;
 use quorate_consensus::ON_ITS_WAY;
 
+use crate::draining_nodes::DrainingNode;
 use crate::error::CatalogError;
-use crate::leaving::Leaving;
-use crate::messages::{Session, Sessions};
+use crate::messages::{NodeSession, NodeSessions};
 use crate::view::View;
 
 /// A snapshot of the region's nodes.
 #[derive(Debug, Clone)]
-pub struct Roster {
-    sessions: BTreeMap<NodeId, Session>,
+pub struct NodeRoster {
+    sessions: BTreeMap<NodeId, NodeSession>,
     /// For how long nodes have been without a session.
     away: BTreeMap<NodeId, Duration>,
     /// The nodes that are being decommissioned.
     leaving: BTreeSet<NodeId>,
 }
 
-impl Roster {
+impl NodeRoster {
     /// Builds a snapshot of the region's nodes from their sessions. `away` says how long each node without a session has been down.
     ///
     /// # Errors
     /// When the catalog's records of leaving nodes cannot be read.
     pub fn new(
         view: &View,
-        sessions: Sessions,
+        sessions: NodeSessions,
         away: BTreeMap<NodeId, Duration>,
-    ) -> Result<Roster, CatalogError> {
+    ) -> Result<NodeRoster, CatalogError> {
         let sessions = sessions.sessions.into_iter();
-        Ok(Roster {
+        Ok(NodeRoster {
             sessions: sessions.map(|s| (s.node.clone(), s)).collect(),
             away,
-            leaving: Leaving::nodes(view)?,
+            leaving: DrainingNode::nodes(view)?,
         })
     }
 
@@ -69,7 +69,7 @@ impl Roster {
         let silences = sessions().filter(|session| !session.alive && session.ended_ms.is_none());
         let on_its_way_ms = u64::try_from(ON_ITS_WAY.as_millis()).unwrap_or(u64::MAX);
         let lost_ms = silences.filter_map(|session| session.silent_ms).min();
-        let is_there = |session: &Session| {
+        let is_there = |session: &NodeSession| {
             let silent_ms = session.silent_ms?;
             let mut ended = sessions().filter(|other| other.node.zone() == session.node.zone());
             let after = |ended_ms: u64| silent_ms + on_its_way_ms < ended_ms;
@@ -102,20 +102,20 @@ impl Roster {
 
     /// Whether new copies of resources may be placed on the node.
     #[must_use]
-    pub fn is_place(&self, node: &NodeId) -> bool {
+    pub fn accepts_placement(&self, node: &NodeId) -> bool {
         self.is_alive(node) && !self.leaves(node)
     }
 
     /// How long the node has been without a session.
     #[must_use]
-    pub fn away(&self, node: &NodeId) -> Duration {
+    pub fn downtime(&self, node: &NodeId) -> Duration {
         self.away.get(node).copied().unwrap_or_default()
     }
 
     /// How long the node has been without a session, in milliseconds.
     #[must_use]
-    pub fn away_ms(&self, node: &NodeId) -> u64 {
-        u64::try_from(self.away(node).as_millis()).unwrap_or(u64::MAX)
+    pub fn downtime_ms(&self, node: &NodeId) -> u64 {
+        u64::try_from(self.downtime(node).as_millis()).unwrap_or(u64::MAX)
     }
 
     /// How long the node has been down, and so unfit to hold data; the maximum for a node that is being decommissioned.
@@ -124,7 +124,7 @@ impl Roster {
         if self.leaves(node) {
             u64::MAX
         } else {
-            self.away_ms(node)
+            self.downtime_ms(node)
         }
     }
 
@@ -142,19 +142,21 @@ mod tests {
     use crate::catalog::Catalog;
 
     fn heard(sessions: &[(&str, Option<u64>, Option<u64>)]) -> Vec<String> {
-        let session = |(node, silent_ms, ended_ms): &(&str, Option<u64>, Option<u64>)| Session {
-            node: node.parse().unwrap(),
-            alive: ended_ms.is_none() && silent_ms.is_some_and(|ms| ms <= 2_000),
-            ended_ms: *ended_ms,
-            silent_ms: *silent_ms,
-            observed: Default::default(),
-        };
-        let sessions = Sessions {
+        let session =
+            |(node, silent_ms, ended_ms): &(&str, Option<u64>, Option<u64>)| NodeSession {
+                node: node.parse().unwrap(),
+                alive: ended_ms.is_none() && silent_ms.is_some_and(|ms| ms <= 2_000),
+                ended_ms: *ended_ms,
+                silent_ms: *silent_ms,
+                observed: Default::default(),
+            };
+        let sessions = NodeSessions {
             leader: "us-east-1a-1".parse().unwrap(),
             term: 1,
             sessions: sessions.iter().map(session).collect(),
         };
-        let roster = Roster::new(Catalog::in_memory().view(), sessions, BTreeMap::new()).unwrap();
+        let roster =
+            NodeRoster::new(Catalog::in_memory().view(), sessions, BTreeMap::new()).unwrap();
         roster.heard().iter().map(NodeId::to_string).collect()
     }
 

@@ -15,7 +15,7 @@ use quorate_base::NodeId;
 use quorate_consensus::ON_ITS_WAY;
 
 use crate::config::LeaseConfig;
-use crate::messages::{Observations, Session, URGENT};
+use crate::messages::{NodeSession, NodeStatusReports, URGENT};
 
 /// A longer gap between two iterations of the leader's session loop counts as a pause of the leader's process, not as the nodes'
 /// silence.
@@ -27,7 +27,7 @@ pub struct SessionTable {
     lease: LeaseConfig,
     grace_from: Instant,
     last_poll: Instant,
-    renewed: HashMap<NodeId, (Instant, Observations)>,
+    renewed: HashMap<NodeId, (Instant, NodeStatusReports)>,
 }
 
 impl SessionTable {
@@ -43,7 +43,7 @@ impl SessionTable {
     }
 
     /// Records a session renewal received at `at`. Returns whether it carries new information besides the node's liveness.
-    pub fn renew(&mut self, node: NodeId, at: Instant, observed: Observations) -> bool {
+    pub fn renew(&mut self, node: NodeId, at: Instant, observed: NodeStatusReports) -> bool {
         let known = self.renewed.get(&node);
         if known.is_some_and(|(earlier, _)| *earlier > at) {
             return false;
@@ -65,14 +65,14 @@ impl SessionTable {
     /// The session of a registered node. `ended` is when its process was seen to have ended, if it was: that counts until
     /// the node renews again.
     #[must_use]
-    pub fn session(&self, node: &NodeId, now: Instant, ended: Option<Instant>) -> Session {
+    pub fn session(&self, node: &NodeId, now: Instant, ended: Option<Instant>) -> NodeSession {
         let renewed = self.renewed.get(node);
-        let ended = self.unrefuted(node, ended);
+        let ended = self.exit_seen_at(node, ended);
         let ms_since = |at: Instant| {
             u64::try_from(now.saturating_duration_since(at).as_millis()).unwrap_or(u64::MAX)
         };
 
-        Session {
+        NodeSession {
             node: node.clone(),
             alive: self.is_alive(node, now, ended),
             ended_ms: ended.map(ms_since),
@@ -84,11 +84,11 @@ impl SessionTable {
     }
 
     pub(crate) fn is_alive(&self, node: &NodeId, now: Instant, ended: Option<Instant>) -> bool {
-        self.unrefuted(node, ended).is_none() && now <= self.ends_at(node)
+        self.exit_seen_at(node, ended).is_none() && now <= self.ends_at(node)
     }
 
     /// When the node's process was seen to exit, unless the node has renewed its lease since.
-    fn unrefuted(&self, node: &NodeId, ended: Option<Instant>) -> Option<Instant> {
+    fn exit_seen_at(&self, node: &NodeId, ended: Option<Instant>) -> Option<Instant> {
         let renewed = self.renewed.get(node);
         ended.filter(|at| renewed.is_none_or(|(renewed, _)| *renewed < *at + ON_ITS_WAY))
     }
@@ -134,7 +134,7 @@ mod tests {
         table.renew(
             node(),
             start + Duration::from_millis(500),
-            Observations::new(),
+            NodeStatusReports::new(),
         );
         assert!(
             table
@@ -153,7 +153,7 @@ mod tests {
         let start = Instant::now();
         let mut table = table(start);
         let at = |ms| start + Duration::from_millis(ms);
-        table.renew(node(), at(100), Observations::new());
+        table.renew(node(), at(100), NodeStatusReports::new());
         let alive = |table: &SessionTable, ended, now| {
             let session = table.session(&node(), at(now), Some(at(ended)));
             assert_eq!(session.alive, session.ended_ms.is_none());
@@ -161,7 +161,7 @@ mod tests {
         };
         assert!(!alive(&table, 200, 201));
         assert!(!alive(&table, 50, 201), "that was on its way when it ended");
-        table.renew(node(), at(600), Observations::new());
+        table.renew(node(), at(600), NodeStatusReports::new());
         assert!(alive(&table, 50, 601), "it has renewed since");
     }
 
@@ -185,7 +185,7 @@ mod tests {
     fn a_leader_that_was_stopped_starts_all_leases_again() {
         let start = Instant::now();
         let mut table = table(start);
-        table.renew(node(), start, Observations::new());
+        table.renew(node(), start, NodeStatusReports::new());
         let resumed = start + Duration::from_secs(60);
         table.poll(resumed);
         assert!(
@@ -202,12 +202,12 @@ mod tests {
         table.renew(
             node(),
             start + Duration::from_millis(900),
-            Observations::new(),
+            NodeStatusReports::new(),
         );
         table.renew(
             node(),
             start + Duration::from_millis(100),
-            Observations::new(),
+            NodeStatusReports::new(),
         );
         assert!(
             table
@@ -220,7 +220,7 @@ mod tests {
     fn a_renewal_is_news_when_its_report_differs_or_it_was_missed() {
         let start = Instant::now();
         let mut table = table(start);
-        let lag = |ms: u8| Observations::from([(String::from("lag"), vec![ms].into())]);
+        let lag = |ms: u8| NodeStatusReports::from([(String::from("lag"), vec![ms].into())]);
         let mut is_news =
             |at_ms, lag| table.renew(node(), start + Duration::from_millis(at_ms), lag);
         assert!(is_news(0, lag(1)));

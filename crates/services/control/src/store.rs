@@ -16,26 +16,26 @@ use serde::{Deserialize, Serialize};
 use quorate_base::Revision;
 
 use crate::error::CatalogError;
-use crate::record::{Record, Stored, decode};
-use crate::txn::{Condition, Txn, Write};
+use crate::record::{Record, StoredRecord, decode};
+use crate::txn::{Txn, TxnCondition, TxnWrite};
 
 /// An entry's bytes and the change that wrote them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct CatalogEntry {
     /// The change that last wrote this entry.
     pub revision: Revision,
     /// The record's stored bytes, in its versioned JSON envelope.
     pub value: Bytes,
     /// The cache of the decoded record.
     #[serde(skip)]
-    decoded: Decoded,
+    decoded: DecodedRecordCache,
 }
 
 /// A cache of a decoded record: controllers and agents read all records several times a second. Clones of an entry share it.
 #[derive(Clone, Default)]
-struct Decoded(Arc<OnceLock<Box<dyn Any + Send + Sync>>>);
+struct DecodedRecordCache(Arc<OnceLock<Box<dyn Any + Send + Sync>>>);
 
-impl Entry {
+impl CatalogEntry {
     /// Gives access to the entry's record, without a copy if it is cached.
     pub(crate) fn inspect<R: Record, T>(
         &self,
@@ -66,7 +66,7 @@ impl Entry {
     }
 }
 
-impl fmt::Debug for Decoded {
+impl fmt::Debug for DecodedRecordCache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.0.get().is_some() {
             "read"
@@ -77,17 +77,17 @@ impl fmt::Debug for Decoded {
 }
 
 /// The cache derives from the bytes, so it does not affect equality.
-impl PartialEq for Decoded {
-    fn eq(&self, _: &Decoded) -> bool {
+impl PartialEq for DecodedRecordCache {
+    fn eq(&self, _: &DecodedRecordCache) -> bool {
         true
     }
 }
 
-impl Eq for Decoded {}
+impl Eq for DecodedRecordCache {}
 
 /// The outcome of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Outcome {
+pub enum TxnOutcome {
     /// Committed at this revision.
     Committed(Revision),
     /// Rejected: the condition on this key did not hold.
@@ -96,21 +96,21 @@ pub enum Outcome {
 
 /// One changed key, as watches carry it; `None` is a removal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Change {
+pub struct KeyChange {
     /// The catalog key that changed, in the form `table/id`.
     pub key: String,
     /// The entry after the change.
-    pub entry: Option<Entry>,
+    pub entry: Option<CatalogEntry>,
 }
 
 /// The whole catalog at a revision.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Store {
+pub struct CatalogStore {
     revision: Revision,
-    entries: BTreeMap<String, Entry>,
+    entries: BTreeMap<String, CatalogEntry>,
 }
 
-impl Store {
+impl CatalogStore {
     /// The revision of the newest change that this copy of the catalog contains.
     #[must_use]
     pub fn revision(&self) -> Revision {
@@ -119,7 +119,7 @@ impl Store {
 
     /// The entry under a key.
     #[must_use]
-    pub fn get(&self, key: &str) -> Option<&Entry> {
+    pub fn get(&self, key: &str) -> Option<&CatalogEntry> {
         self.entries.get(key)
     }
 
@@ -127,12 +127,15 @@ impl Store {
     ///
     /// # Errors
     /// `Unreadable` when this build cannot read the entry.
-    pub fn read<R: Record>(&self, id: &str) -> Result<Option<Stored<R>>, CatalogError> {
+    pub fn read<R: Record>(&self, id: &str) -> Result<Option<StoredRecord<R>>, CatalogError> {
         crate::catalog::read_from(self, id)
     }
 
     /// All entries whose key starts with `prefix`, in key order.
-    pub fn scan<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a Entry)> {
+    pub fn scan<'a>(
+        &'a self,
+        prefix: &'a str,
+    ) -> impl Iterator<Item = (&'a str, &'a CatalogEntry)> {
         self.entries
             .range::<str, _>((
                 std::ops::Bound::Included(prefix),
@@ -143,7 +146,7 @@ impl Store {
     }
 
     /// Applies the catalog transaction at the Raft log index `revision`. Returns its outcome and the keys that it changed.
-    pub fn apply(&mut self, revision: Revision, txn: &Txn) -> (Outcome, Vec<Change>) {
+    pub fn apply(&mut self, revision: Revision, txn: &Txn) -> (TxnOutcome, Vec<KeyChange>) {
         assert!(
             revision > self.revision,
             "changes are applied in the order of the log"
@@ -154,14 +157,14 @@ impl Store {
             .iter()
             .find_map(|condition| self.violated(condition))
         {
-            return (Outcome::Conflict(key), Vec::new());
+            return (TxnOutcome::Conflict(key), Vec::new());
         }
         let changes = txn
             .writes
             .iter()
             .map(|write| self.write(revision, write))
             .collect();
-        (Outcome::Committed(revision), changes)
+        (TxnOutcome::Committed(revision), changes)
     }
 
     /// Notes that the log has moved on without a transaction (membership changes, a leader's blank entry).
@@ -170,7 +173,7 @@ impl Store {
     }
 
     /// Applies changes that another replica made, as a watch carries them.
-    pub fn follow(&mut self, revision: Revision, changes: &[Change]) {
+    pub fn follow(&mut self, revision: Revision, changes: &[KeyChange]) {
         for change in changes {
             match &change.entry {
                 Some(entry) => {
@@ -189,10 +192,10 @@ impl Store {
         self.entries.retain(|key, _| keeps(key));
     }
 
-    fn violated(&self, condition: &Condition) -> Option<String> {
+    fn violated(&self, condition: &TxnCondition) -> Option<String> {
         match condition {
-            Condition::Absent(key) => self.entries.contains_key(key).then(|| key.clone()),
-            Condition::At(key, revision) => {
+            TxnCondition::Absent(key) => self.entries.contains_key(key).then(|| key.clone()),
+            TxnCondition::At(key, revision) => {
                 let holds = self
                     .entries
                     .get(key)
@@ -202,23 +205,23 @@ impl Store {
         }
     }
 
-    fn write(&mut self, revision: Revision, write: &Write) -> Change {
+    fn write(&mut self, revision: Revision, write: &TxnWrite) -> KeyChange {
         match write {
-            Write::Put(key, value) => {
-                let entry = Entry {
+            TxnWrite::Put(key, value) => {
+                let entry = CatalogEntry {
                     revision,
                     value: value.clone(),
-                    decoded: Decoded::default(),
+                    decoded: DecodedRecordCache::default(),
                 };
                 self.entries.insert(key.clone(), entry.clone());
-                Change {
+                KeyChange {
                     key: key.clone(),
                     entry: Some(entry),
                 }
             }
-            Write::Remove(key) => {
+            TxnWrite::Remove(key) => {
                 self.entries.remove(key);
-                Change {
+                KeyChange {
                     key: key.clone(),
                     entry: None,
                 }

@@ -11,20 +11,20 @@ use quorate_base::Revision;
 use crate::catalog::{list_from, read_from};
 use crate::change_log::{ChangeLog, ChangedKeys};
 use crate::error::CatalogError;
-use crate::mirror::Mirror;
-use crate::record::{Record, Stored, key_of};
-use crate::store::{Change, Entry, Outcome, Store};
+use crate::record::{Record, StoredRecord, key_of};
+use crate::store::{CatalogEntry, CatalogStore, KeyChange, TxnOutcome};
+use crate::table_cache::CatalogTableCache;
 use crate::txn::Txn;
-use crate::watchers::Watchers;
+use crate::watchers::KeyWatchers;
 
 /// A shared copy of the catalog, with change notifications. Cheap to clone.
 #[derive(Clone)]
 pub struct View {
-    state: Arc<RwLock<(Store, ChangeLog)>>,
-    /// The cache of decoded tables: an `Arc<Mirror<R>>` for each record type `R` that [`View::table`] was called with.
+    state: Arc<RwLock<(CatalogStore, ChangeLog)>>,
+    /// The cache of decoded tables: an `Arc<CatalogTableCache<R>>` for each record type `R` that [`View::table`] was called with.
     tables: Arc<Mutex<HashMap<TypeId, Box<dyn Any + Send>>>>,
     wakeup: watch::Sender<Revision>,
-    watchers: Arc<Watchers>,
+    watchers: Arc<KeyWatchers>,
 }
 
 impl Default for View {
@@ -43,7 +43,7 @@ impl View {
     ///
     /// # Errors
     /// `Unreadable` when this build cannot read the entry.
-    pub fn read<R: Record>(&self, id: &str) -> Result<Option<Stored<R>>, CatalogError> {
+    pub fn read<R: Record>(&self, id: &str) -> Result<Option<StoredRecord<R>>, CatalogError> {
         self.with(|store| read_from(store, id))
     }
 
@@ -51,7 +51,7 @@ impl View {
     ///
     /// # Errors
     /// `Unreadable` when this build cannot read an entry.
-    pub fn list<R: Record>(&self) -> Result<Vec<Stored<R>>, CatalogError> {
+    pub fn list<R: Record>(&self) -> Result<Vec<StoredRecord<R>>, CatalogError> {
         self.with(list_from)
     }
 
@@ -62,12 +62,13 @@ impl View {
     ///
     /// # Panics
     /// When a holder of the lock has panicked.
-    pub fn table<R: Record>(&self) -> Result<Arc<Mirror<R>>, CatalogError> {
+    pub fn table<R: Record>(&self) -> Result<Arc<CatalogTableCache<R>>, CatalogError> {
         let mut tables = self.tables.lock().expect("no holder of the lock panics");
         let kept = tables
             .entry(TypeId::of::<R>())
-            .or_insert_with(|| Box::new(Arc::<Mirror<R>>::default()));
-        let table: &mut Arc<Mirror<R>> = kept.downcast_mut().expect("it is kept by its type");
+            .or_insert_with(|| Box::new(Arc::<CatalogTableCache<R>>::default()));
+        let table: &mut Arc<CatalogTableCache<R>> =
+            kept.downcast_mut().expect("it is kept by its type");
         // A snapshot that somebody still holds is copied only if it has to change.
         if Arc::strong_count(table) == 1 || table.is_stale(self) {
             Arc::make_mut(table).refresh(self)?;
@@ -83,7 +84,7 @@ impl View {
         &self,
         key: &str,
         is_wanted: impl Fn(&R) -> bool,
-    ) -> Result<Vec<Stored<R>>, CatalogError> {
+    ) -> Result<Vec<StoredRecord<R>>, CatalogError> {
         Ok(self
             .table()?
             .indexed(key)
@@ -109,11 +110,11 @@ impl View {
     pub fn select<R: Record>(
         &self,
         is_wanted: impl Fn(&R) -> bool,
-    ) -> Result<Vec<Stored<R>>, CatalogError> {
+    ) -> Result<Vec<StoredRecord<R>>, CatalogError> {
         let mut found = Vec::new();
         self.visit(|id, revision, record: &R| {
             if is_wanted(record) {
-                found.push(Stored {
+                found.push(StoredRecord {
                     id: id.to_owned(),
                     revision,
                     record: record.clone(),
@@ -154,20 +155,20 @@ impl View {
     pub fn find<R: Record>(
         &self,
         is_wanted: impl Fn(&R) -> bool,
-    ) -> Result<Option<Stored<R>>, CatalogError> {
+    ) -> Result<Option<StoredRecord<R>>, CatalogError> {
         Ok(self.select(is_wanted)?.pop())
     }
 
     /// The entry under a key, undecoded.
     #[must_use]
-    pub fn entry(&self, key: &str) -> Option<Entry> {
+    pub fn entry(&self, key: &str) -> Option<CatalogEntry> {
         self.with(|store| store.get(key).cloned())
     }
 
     /// The newest change that the catalog view holds.
     #[must_use]
     pub fn revision(&self) -> Revision {
-        self.with(Store::revision)
+        self.with(CatalogStore::revision)
     }
 
     /// A receiver that changes with each change of the catalog. Mark it seen *before* reading.
@@ -191,8 +192,8 @@ impl View {
 
     /// A copy of the whole store.
     #[must_use]
-    pub fn snapshot(&self) -> Store {
-        self.with(Store::clone)
+    pub fn snapshot(&self) -> CatalogStore {
+        self.with(CatalogStore::clone)
     }
 
     /// Applies a transaction; `note` is given its changes before anybody can see them.
@@ -200,8 +201,8 @@ impl View {
         &self,
         revision: Revision,
         txn: &Txn,
-        note: impl FnOnce(Vec<Change>),
-    ) -> Outcome {
+        note: impl FnOnce(Vec<KeyChange>),
+    ) -> TxnOutcome {
         self.change(|store, log| {
             let (outcome, changes) = store.apply(revision, txn);
             log.append(revision, &changes);
@@ -216,7 +217,7 @@ impl View {
     }
 
     /// Applies changes that lead from `since` to `revision`; does nothing when the catalog view does not lie between the two.
-    pub(crate) fn follow(&self, since: Revision, revision: Revision, changes: &[Change]) {
+    pub(crate) fn follow(&self, since: Revision, revision: Revision, changes: &[KeyChange]) {
         self.change(|store, log| {
             if since <= store.revision() && store.revision() < revision {
                 store.follow(revision, changes);
@@ -227,7 +228,7 @@ impl View {
     }
 
     /// Replaces the view with a full catalog, unless that is older.
-    pub(crate) fn replace(&self, with: Store) {
+    pub(crate) fn replace(&self, with: CatalogStore) {
         self.change(|store, log| {
             if with.revision() > store.revision() {
                 *log = ChangeLog::starting_at(with.revision());
@@ -238,16 +239,16 @@ impl View {
     }
 
     /// Calls `read` on the catalog view's store, without copying it.
-    pub(crate) fn with<T>(&self, read: impl FnOnce(&Store) -> T) -> T {
+    pub(crate) fn with<T>(&self, read: impl FnOnce(&CatalogStore) -> T) -> T {
         self.with_log(|store, _| read(store))
     }
 
-    pub(crate) fn with_log<T>(&self, read: impl FnOnce(&Store, &ChangeLog) -> T) -> T {
+    pub(crate) fn with_log<T>(&self, read: impl FnOnce(&CatalogStore, &ChangeLog) -> T) -> T {
         let (store, log) = &*self.state.read().expect("no holder of the lock panics");
         read(store, log)
     }
 
-    fn change<T>(&self, write: impl FnOnce(&mut Store, &mut ChangeLog) -> T) -> T {
+    fn change<T>(&self, write: impl FnOnce(&mut CatalogStore, &mut ChangeLog) -> T) -> T {
         let (result, revision) = {
             let (store, log) = &mut *self.state.write().expect("no holder of the lock panics");
             (write(store, log), store.revision())

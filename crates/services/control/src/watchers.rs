@@ -5,14 +5,14 @@ use std::sync::{Mutex, MutexGuard};
 
 use tokio::sync::watch;
 
-use crate::store::Change;
+use crate::store::KeyChange;
 
-type ByKey = HashMap<String, Vec<watch::Sender<()>>>;
+type WatchersByKey = HashMap<String, Vec<watch::Sender<()>>>;
 
 #[derive(Default)]
-pub(crate) struct Watchers(Mutex<ByKey>);
+pub(crate) struct KeyWatchers(Mutex<WatchersByKey>);
 
-impl Watchers {
+impl KeyWatchers {
     pub(crate) fn add(&self, keys: &[String]) -> watch::Receiver<()> {
         assert!(!keys.is_empty(), "a watch without keys would be closed");
         let (sender, receiver) = watch::channel(());
@@ -27,9 +27,9 @@ impl Watchers {
         receiver
     }
 
-    pub(crate) fn notify(&self, changes: &[Change]) {
+    pub(crate) fn notify(&self, changes: &[KeyChange]) {
         let by_key = self.lock();
-        for Change { key, .. } in changes {
+        for KeyChange { key, .. } in changes {
             let prefixes = key.match_indices('/').map(|(at, _)| &key[..=at]);
             let watched = prefixes
                 .chain([key.as_str()])
@@ -45,7 +45,7 @@ impl Watchers {
             .for_each(|sender| sender.send_replace(()));
     }
 
-    fn lock(&self) -> MutexGuard<'_, ByKey> {
+    fn lock(&self) -> MutexGuard<'_, WatchersByKey> {
         self.0.lock().expect("no holder of the lock panics")
     }
 }
@@ -56,7 +56,7 @@ mod tests {
 
     #[test]
     fn a_change_wakes_the_watchers_of_its_key_and_its_prefixes() {
-        let watchers = Watchers::default();
+        let watchers = KeyWatchers::default();
         let keys = [
             "rds/",
             "rds/instance/",
@@ -65,7 +65,7 @@ mod tests {
             "rds/event/",
         ];
         let receivers = keys.map(|key| watchers.add(&[key.to_owned()]));
-        watchers.notify(&[Change {
+        watchers.notify(&[KeyChange {
             key: String::from("rds/instance/db10"),
             entry: None,
         }]);

@@ -9,19 +9,20 @@ use std::time::Duration;
 use quorate_base::{NodeId, RegionName};
 use quorate_consensus::{GroupConfig, Voter};
 use quorate_control::{
-    Catalog, CatalogError, Lease, LeaseConfig, NodeRecord, Record, Remote, Replica, Txn,
+    Catalog, CatalogError, CatalogReplica, Lease, LeaseConfig, NodeRecord, Record, RemoteCatalog,
+    Txn,
 };
-use quorate_region::transport::{Caller, Router, RpcServer};
-use quorate_region::{CertificateAuthority, Identity, NodeInfo, RegionMap};
+use quorate_region::transport::{RpcClient, RpcRouter, RpcServer};
+use quorate_region::{CertificateAuthority, NodeInfo, ProcessIdentity, RegionMap};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinHandle;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct Note {
+struct TestNoteRecord {
     text: String,
 }
 
-impl Record for Note {
+impl Record for TestNoteRecord {
     const TABLE: &'static str = "test/note";
     const VERSION: u32 = 2;
 
@@ -30,32 +31,32 @@ impl Record for Note {
     }
 }
 
-fn note(text: &str) -> Note {
-    Note {
+fn note(text: &str) -> TestNoteRecord {
+    TestNoteRecord {
         text: text.to_owned(),
     }
 }
 
-struct Running {
-    replica: Arc<Replica>,
+struct RunningVoter {
+    replica: Arc<CatalogReplica>,
     server: JoinHandle<()>,
     forming: JoinHandle<()>,
 }
 
-struct World {
+struct CatalogTestCluster {
     folder: tempfile::TempDir,
     ca: CertificateAuthority,
     map: RegionMap,
     timing: GroupConfig,
-    running: Vec<Option<Running>>,
+    running: Vec<Option<RunningVoter>>,
 }
 
-impl World {
-    async fn start() -> World {
-        World::start_with(GroupConfig::default()).await
+impl CatalogTestCluster {
+    async fn start() -> CatalogTestCluster {
+        CatalogTestCluster::start_with(GroupConfig::default()).await
     }
 
-    async fn start_with(timing: GroupConfig) -> World {
+    async fn start_with(timing: GroupConfig) -> CatalogTestCluster {
         let region: RegionName = "us-east-1".parse().unwrap();
         let nodes = ['a', 'b', 'c'].map(|letter| {
             let address = quorate_base::reserve_loopback_port().unwrap();
@@ -71,7 +72,7 @@ impl World {
             nodes: nodes.into(),
         };
         let folder = tempfile::tempdir().unwrap();
-        let mut world = World {
+        let mut world = CatalogTestCluster {
             folder,
             ca,
             map,
@@ -96,8 +97,8 @@ impl World {
 
     async fn start_voter(&mut self, at: usize) {
         let own = self.voters().swap_remove(at);
-        let identity = Identity::for_node(&self.ca, &self.map, &own.node).unwrap();
-        let caller = Arc::new(Caller::new(&identity).unwrap());
+        let identity = ProcessIdentity::for_node(&self.ca, &self.map, &own.node).unwrap();
+        let caller = Arc::new(RpcClient::new(&identity).unwrap());
         let folder = self.folder.path().join(own.node.as_str());
         let lease = LeaseConfig {
             lease_ms: 1_000,
@@ -106,7 +107,7 @@ impl World {
         let timing = self.timing.clone();
         let voters = self.voters();
         let open = || {
-            Replica::open(
+            CatalogReplica::open(
                 &own,
                 voters.clone(),
                 &folder,
@@ -129,14 +130,14 @@ impl World {
         let replica = tokio::time::timeout(Duration::from_secs(30), opened)
             .await
             .unwrap();
-        let mut router = Router::default();
+        let mut router = RpcRouter::default();
         replica.route(&mut router);
         let server = RpcServer::bind(own.address, &identity).await.unwrap();
         let server = tokio::spawn(server.serve(router));
         // Bootstrap in the background: forming the Raft group waits for all voters, including those that start later.
         let forms = replica.clone();
         let forming = tokio::spawn(async move { forms.form().await.unwrap() });
-        self.running[at] = Some(Running {
+        self.running[at] = Some(RunningVoter {
             replica,
             server,
             forming,
@@ -163,9 +164,9 @@ impl World {
         self.running[at].as_ref().unwrap().replica.catalog()
     }
 
-    fn gateway(&self) -> Arc<Caller> {
-        let identity = Identity::for_gateway(&self.ca, &self.map, "g").unwrap();
-        Arc::new(Caller::new(&identity).unwrap())
+    fn gateway(&self) -> Arc<RpcClient> {
+        let identity = ProcessIdentity::for_gateway(&self.ca, &self.map, "g").unwrap();
+        Arc::new(RpcClient::new(&identity).unwrap())
     }
 
     async fn leader(&self) -> usize {
@@ -199,27 +200,31 @@ async fn commit(catalog: &Catalog, txn: &Txn) -> Result<(), CatalogError> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_process_reads_what_any_process_committed() {
-    let world = World::start().await;
+    let world = CatalogTestCluster::start().await;
     commit(
         &world.catalog(1),
         &Txn::new().insert("one", &note("from b")),
     )
     .await
     .unwrap();
-    let gateway = Remote::follow(world.voters(), world.gateway()).catalog();
+    let gateway = RemoteCatalog::follow(world.voters(), world.gateway()).catalog();
     for catalog in [
         world.catalog(0),
         world.catalog(1),
         world.catalog(2),
         gateway.clone(),
     ] {
-        let read = catalog.read::<Note>("one").await.unwrap().unwrap();
+        let read = catalog
+            .read::<TestNoteRecord>("one")
+            .await
+            .unwrap()
+            .unwrap();
         assert_eq!(read.record, note("from b"));
     }
     commit(&gateway, &Txn::new().insert("two", &note("from a gateway")))
         .await
         .unwrap();
-    let list = world.catalog(2).list::<Note>().await.unwrap();
+    let list = world.catalog(2).list::<TestNoteRecord>().await.unwrap();
     assert_eq!(
         list.iter().map(|n| n.id.as_str()).collect::<Vec<_>>(),
         ["one", "two"]
@@ -228,12 +233,16 @@ async fn every_process_reads_what_any_process_committed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transaction_happens_whole_or_not_at_all() {
-    let world = World::start().await;
+    let world = CatalogTestCluster::start().await;
     let catalog = world.catalog(0);
     commit(&catalog, &Txn::new().insert("one", &note("first")))
         .await
         .unwrap();
-    let read = catalog.read::<Note>("one").await.unwrap().unwrap();
+    let read = catalog
+        .read::<TestNoteRecord>("one")
+        .await
+        .unwrap()
+        .unwrap();
     commit(&catalog, &Txn::new().replace(&read, &note("second")))
         .await
         .unwrap();
@@ -247,16 +256,27 @@ async fn a_transaction_happens_whole_or_not_at_all() {
             key: String::from("test/note/one")
         }
     );
-    assert!(catalog.read::<Note>("two").await.unwrap().is_none());
+    assert!(
+        catalog
+            .read::<TestNoteRecord>("two")
+            .await
+            .unwrap()
+            .is_none()
+    );
     assert_eq!(
-        catalog.read::<Note>("one").await.unwrap().unwrap().record,
+        catalog
+            .read::<TestNoteRecord>("one")
+            .await
+            .unwrap()
+            .unwrap()
+            .record,
         note("second")
     );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_catalog_outlives_its_leader_and_a_restart_of_all_voters() {
-    let mut world = World::start().await;
+    let mut world = CatalogTestCluster::start().await;
     commit(&world.catalog(0), &Txn::new().insert("one", &note("kept")))
         .await
         .unwrap();
@@ -278,8 +298,8 @@ async fn the_catalog_outlives_its_leader_and_a_restart_of_all_voters() {
         world.start_voter(at).await;
     }
     world.leader().await;
-    let gateway = Remote::follow(world.voters(), world.gateway()).catalog();
-    let list = gateway.list::<Note>().await.unwrap();
+    let gateway = RemoteCatalog::follow(world.voters(), world.gateway()).catalog();
+    let list = gateway.list::<TestNoteRecord>().await.unwrap();
     assert_eq!(
         list.iter().map(|n| n.id.as_str()).collect::<Vec<_>>(),
         ["one", "two"]
@@ -289,7 +309,7 @@ async fn the_catalog_outlives_its_leader_and_a_restart_of_all_voters() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow"]
 async fn a_voter_that_lost_its_disk_does_not_vote_with_one_that_was_away() {
-    let mut world = World::start().await;
+    let mut world = CatalogTestCluster::start().await;
     let kept = |text| Txn::new().insert(text, &note(text));
     commit(&world.catalog(0), &kept("first")).await.unwrap();
     world.stop_voter(0).await;
@@ -308,7 +328,7 @@ async fn a_voter_that_lost_its_disk_does_not_vote_with_one_that_was_away() {
 
     world.start_voter(2).await;
     commit(&world.catalog(0), &kept("late")).await.unwrap();
-    let list = world.catalog(0).list::<Note>().await.unwrap();
+    let list = world.catalog(0).list::<TestNoteRecord>().await.unwrap();
     let ids: Vec<&str> = list.iter().map(|n| n.id.as_str()).collect();
     assert_eq!(ids, ["first", "late", "without-a"]);
     // The voter that lost its disk votes again, and completes the quorum.
@@ -319,12 +339,20 @@ async fn a_voter_that_lost_its_disk_does_not_vote_with_one_that_was_away() {
         .unwrap();
     world.stop_voter(2).await;
     commit(&world.catalog(1), &kept("with-b")).await.unwrap();
-    assert_eq!(world.catalog(1).list::<Note>().await.unwrap().len(), 4);
+    assert_eq!(
+        world
+            .catalog(1)
+            .list::<TestNoteRecord>()
+            .await
+            .unwrap()
+            .len(),
+        4
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_group_waits_for_all_its_voters_once() {
-    let mut world = World::start().await;
+    let mut world = CatalogTestCluster::start().await;
     commit(&world.catalog(0), &Txn::new().insert("one", &note("kept")))
         .await
         .unwrap();
@@ -333,7 +361,7 @@ async fn a_new_group_waits_for_all_its_voters_once() {
     }
     world.start_voter(0).await;
     world.start_voter(1).await;
-    let alone = world.catalog(0).list::<Note>().await;
+    let alone = world.catalog(0).list::<TestNoteRecord>().await;
     assert!(
         matches!(alone, Err(CatalogError::Unavailable(_))),
         "{alone:?}"
@@ -347,7 +375,7 @@ async fn a_new_group_waits_for_all_its_voters_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow"]
 async fn without_a_quorum_nothing_is_committed_and_nothing_is_read() {
-    let mut world = World::start().await;
+    let mut world = CatalogTestCluster::start().await;
     commit(&world.catalog(0), &Txn::new().insert("one", &note("kept")))
         .await
         .unwrap();
@@ -361,7 +389,7 @@ async fn without_a_quorum_nothing_is_committed_and_nothing_is_read() {
         matches!(written, Err(CatalogError::Unavailable(_))),
         "{written:?}"
     );
-    let read = catalog.read::<Note>("one").await;
+    let read = catalog.read::<TestNoteRecord>("one").await;
     assert!(
         matches!(read, Err(CatalogError::Unavailable(_))),
         "{read:?}"
@@ -370,7 +398,7 @@ async fn without_a_quorum_nothing_is_committed_and_nothing_is_read() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_falls_silent_loses_its_session() {
-    let world = World::start().await;
+    let world = CatalogTestCluster::start().await;
     let node: NodeId = world.map.region.zone('b').node(2);
     let record = NodeRecord {
         reads_sealed: true,
@@ -388,9 +416,9 @@ async fn a_node_that_falls_silent_loses_its_session() {
     )
     .await
     .unwrap();
-    let identity = Identity::for_node(&world.ca, &world.map, &node).unwrap();
-    let caller = Arc::new(Caller::new(&identity).unwrap());
-    let remote = Remote::follow(world.voters(), caller.clone());
+    let identity = ProcessIdentity::for_node(&world.ca, &world.map, &node).unwrap();
+    let caller = Arc::new(RpcClient::new(&identity).unwrap());
+    let remote = RemoteCatalog::follow(world.voters(), caller.clone());
     let lease = Lease::new(LeaseConfig {
         lease_ms: 1_000,
         margin_ms: 100,
@@ -431,31 +459,36 @@ async fn a_node_that_falls_silent_loses_its_session() {
 #[tokio::test]
 async fn records_of_an_older_version_are_brought_forward() {
     #[derive(Clone, Serialize, Deserialize)]
-    struct NoteV1(String);
-    impl Record for NoteV1 {
+    struct TestNoteRecordV1(String);
+    impl Record for TestNoteRecordV1 {
         const TABLE: &'static str = "test/note";
         const VERSION: u32 = 1;
     }
     let catalog = Catalog::in_memory();
     catalog
-        .commit(Txn::new().insert("old", &NoteV1(String::from("first"))))
+        .commit(Txn::new().insert("old", &TestNoteRecordV1(String::from("first"))))
         .await
         .unwrap();
     assert_eq!(
-        catalog.read::<Note>("old").await.unwrap().unwrap().record,
+        catalog
+            .read::<TestNoteRecord>("old")
+            .await
+            .unwrap()
+            .unwrap()
+            .record,
         note("first")
     );
     catalog
         .commit(Txn::new().insert("new", &note("second")))
         .await
         .unwrap();
-    let newer = catalog.read::<NoteV1>("new").await;
+    let newer = catalog.read::<TestNoteRecordV1>("new").await;
     assert!(matches!(newer, Err(CatalogError::Unreadable { .. })));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_leader_is_succeeded_before_its_silence_would_allow_it() {
-    let mut world = World::start_with(GroupConfig {
+    let mut world = CatalogTestCluster::start_with(GroupConfig {
         election_ms_min: 3_000,
         election_ms_max: 3_100,
         ..GroupConfig::default()
@@ -483,7 +516,7 @@ async fn a_dead_leader_is_succeeded_before_its_silence_would_allow_it() {
     for running in world.running.iter().flatten() {
         let replica = running.replica.clone();
         let on_end = Arc::new(|_: &NodeId| ());
-        tokio::spawn(quorate_control::watch_deaths(
+        tokio::spawn(quorate_control::watch_exits(
             replica,
             world.gateway(),
             on_end,
@@ -496,7 +529,7 @@ async fn a_dead_leader_is_succeeded_before_its_silence_would_allow_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_leader_decides_nothing_until_it_has_replayed_its_log() {
     const NOTES: usize = 20;
-    let mut world = World::start().await;
+    let mut world = CatalogTestCluster::start().await;
     for number in 0..NOTES {
         let txn = Txn::new().put(&number.to_string(), &note("kept"));
         commit(&world.catalog(0), &txn).await.unwrap();
@@ -509,12 +542,18 @@ async fn a_restarted_leader_decides_nothing_until_it_has_replayed_its_log() {
     }
     let catalog = world.catalog(0);
     // Issue reads to confirm the leader, as lease renewals and controllers do in a real region.
-    let reads = tokio::spawn(async move { while catalog.list::<Note>().await.is_err() {} });
+    let reads =
+        tokio::spawn(async move { while catalog.list::<TestNoteRecord>().await.is_err() {} });
     let first_decision = async {
         loop {
             let mut voters = world.running.iter().flatten();
             if let Some(leader) = voters.find(|voter| voter.replica.sessions().is_ok()) {
-                return leader.replica.catalog().view().list::<Note>().unwrap();
+                return leader
+                    .replica
+                    .catalog()
+                    .view()
+                    .list::<TestNoteRecord>()
+                    .unwrap();
             }
             tokio::task::yield_now().await;
         }

@@ -5,17 +5,17 @@
 //! - A statement that may have run gets no error that SDKs retry.
 //! - A transaction is one connection of one gateway, and ends with it.
 
-mod directory;
+mod cluster_lookup;
+mod error;
 mod mysql;
 mod placeholders;
 mod postgres;
 mod records;
-mod refusal;
 mod request;
 mod service;
 mod session;
-mod sessions;
+mod session_pool;
 
-pub use directory::{Dialect, Directory, Writer};
-pub use refusal::Refusal;
+pub use cluster_lookup::{ClusterLookup, Dialect, WriterConnectionInfo};
+pub use error::DataApiError;
 pub use service::DataService;

@@ -4,13 +4,13 @@ use std::collections::HashMap;
 
 use quorate_sql_lexer::{TokenKind, Tokens};
 
-use crate::directory::Dialect;
-use crate::refusal::Refusal;
-use crate::request::Parameter;
+use crate::cluster_lookup::Dialect;
+use crate::error::DataApiError;
+use crate::request::SqlParameter;
 
 /// A Data API statement whose named parameters (`:name`) are rewritten into the engine's own placeholders.
 #[derive(Default)]
-pub(crate) struct Statement {
+pub(crate) struct RewrittenStatement {
     pub(crate) text: String,
     /// The names of the statement's parameters, in the order of the engine's placeholders.
     names: Vec<String>,
@@ -20,9 +20,9 @@ pub(crate) struct Statement {
     pub(crate) is_returning: bool,
 }
 
-impl Statement {
-    pub(crate) fn of(sql: &str, dialect: Dialect) -> Statement {
-        let mut statement = Statement::default();
+impl RewrittenStatement {
+    pub(crate) fn of(sql: &str, dialect: Dialect) -> RewrittenStatement {
+        let mut statement = RewrittenStatement::default();
         let mut numbers = HashMap::new();
         let mut rest = sql;
         let mut before = "";
@@ -64,13 +64,16 @@ impl Statement {
     }
 
     /// Orders the given parameters by their placeholders' positions.
-    pub(crate) fn bind<'p>(&self, given: &'p [Parameter]) -> Result<Vec<&'p Parameter>, Refusal> {
+    pub(crate) fn bind<'p>(
+        &self,
+        given: &'p [SqlParameter],
+    ) -> Result<Vec<&'p SqlParameter>, DataApiError> {
         let by_name: HashMap<_, _> = given.iter().map(|it| (&it.name, it)).collect();
         let find = |name| {
             by_name
                 .get(name)
                 .copied()
-                .ok_or_else(|| Refusal::BadRequest(format!("Cannot find parameter: {name}")))
+                .ok_or_else(|| DataApiError::BadRequest(format!("Cannot find parameter: {name}")))
         };
         self.names.iter().map(find).collect()
     }
@@ -112,7 +115,7 @@ mod tests {
             } else {
                 ("$1,$2,$1", "1 b")
             };
-            let statement = Statement::of(&format!("{kept}(:1,:b,:1)"), dialect);
+            let statement = RewrittenStatement::of(&format!("{kept}(:1,:b,:1)"), dialect);
             assert_eq!(statement.text, format!("{kept}({ending})"));
             assert_eq!(statement.names.join(" "), names);
         }
@@ -126,7 +129,7 @@ mod tests {
             let sql: String = (0..9)
                 .flat_map(|_| letters.chars().choose(&mut chance))
                 .collect();
-            let statement = Statement::of(&sql, dialect);
+            let statement = RewrittenStatement::of(&sql, dialect);
             assert_eq!(
                 statement.text.replace(' ', "") == sql.replace(' ', ""),
                 statement.names.is_empty(),
@@ -139,12 +142,12 @@ mod tests {
     fn parameters_are_bound_by_their_whole_names_in_the_statements_order() {
         let given =
             r#"[{"name":"id","value":{"longValue":1}},{"name":"id2","value":{"longValue":2}}]"#;
-        let given: Vec<Parameter> = serde_json::from_str(given).unwrap();
+        let given: Vec<SqlParameter> = serde_json::from_str(given).unwrap();
         for (dialect, expected) in [
             (Postgres, &["id2", "id"][..]),
             (Mysql, &["id2", "id", "id2"]),
         ] {
-            let statement = Statement::of("select :id2, :id where a=:id2", dialect);
+            let statement = RewrittenStatement::of("select :id2, :id where a=:id2", dialect);
             let bound = statement.bind(&given).unwrap();
             assert_eq!(
                 Vec::from_iter(bound.iter().map(|it| it.name.as_str())),
@@ -152,14 +155,17 @@ mod tests {
             );
             assert_eq!(
                 statement.bind(&given[..1]).unwrap_err(),
-                Refusal::BadRequest("Cannot find parameter: id2".into())
+                DataApiError::BadRequest("Cannot find parameter: id2".into())
             );
         }
     }
 
     #[test]
     fn a_label_is_set_apart_from_its_block() {
-        assert_eq!(Statement::of("body:begin", Mysql).text, "body: begin");
+        assert_eq!(
+            RewrittenStatement::of("body:begin", Mysql).text,
+            "body: begin"
+        );
     }
 
     #[test]
@@ -173,7 +179,7 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                Statement::of(sql, Postgres).is_returning,
+                RewrittenStatement::of(sql, Postgres).is_returning,
                 is_returning,
                 "{sql}"
             );

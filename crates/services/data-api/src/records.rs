@@ -4,8 +4,8 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
-use crate::refusal::Refusal;
-use crate::request::{Format, NumberAs, Numbers, Request};
+use crate::error::DataApiError;
+use crate::request::{DataApiRequest, NumberReturnType, RecordsFormat, ResultSetOptions};
 
 const BYTES_MAX: usize = 1 << 20;
 const FORMATTED_BYTES_MAX: usize = 10_000_000;
@@ -14,7 +14,7 @@ const OVERHEAD_BYTES: usize = 4;
 
 /// The types of JDBC, with the numbers that `columnMetadata` has for them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Jdbc {
+pub(crate) enum JdbcType {
     Bit = -7,
     TinyInt = -6,
     BigInt = -5,
@@ -34,54 +34,58 @@ pub(crate) enum Jdbc {
     Array = 2003,
 }
 
-pub(crate) struct Column {
+pub(crate) struct ColumnMetadata {
     pub(crate) name: String,
     pub(crate) label: String,
     pub(crate) type_name: String,
     /// The column's JDBC type; for an array, that of its elements.
-    pub(crate) jdbc: Jdbc,
+    pub(crate) jdbc: JdbcType,
     pub(crate) is_array: bool,
 }
 
 /// One value in the result of a Data API statement. Its column's type decides which field of the response carries it.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Cell {
+pub(crate) enum ResultValue {
     Null,
     Text(String),
     Blob(Vec<u8>),
-    Array(Vec<Cell>),
+    Array(Vec<ResultValue>),
 }
 
 #[derive(Default)]
-pub(crate) struct Records {
-    pub(crate) columns: Vec<Column>,
+pub(crate) struct StatementResult {
+    pub(crate) columns: Vec<ColumnMetadata>,
     pub(crate) updated: u64,
     pub(crate) generated: Option<u64>,
-    rows: Vec<Vec<Cell>>,
+    rows: Vec<Vec<ResultValue>>,
     bytes: usize,
 }
 
-impl Cell {
+impl ResultValue {
     fn bytes(&self) -> usize {
         OVERHEAD_BYTES
             + match self {
-                Cell::Null => 0,
-                Cell::Text(text) => text.len(),
-                Cell::Blob(bytes) => bytes.len(),
-                Cell::Array(cells) => cells.iter().map(Cell::bytes).sum(),
+                ResultValue::Null => 0,
+                ResultValue::Text(text) => text.len(),
+                ResultValue::Blob(bytes) => bytes.len(),
+                ResultValue::Array(cells) => cells.iter().map(ResultValue::bytes).sum(),
             }
     }
 
     /// The name of the response field for this cell's type, and the field's value.
-    fn typed(&self, jdbc: Jdbc, numbers: Numbers) -> (&'static str, Value) {
+    fn typed(&self, jdbc: JdbcType, numbers: ResultSetOptions) -> (&'static str, Value) {
         let text = match self {
-            Cell::Null => return ("null", Value::Null),
-            Cell::Blob(bytes) => return ("blob", BASE64_STANDARD.encode(bytes).into()),
-            Cell::Array(cells) => {
+            ResultValue::Null => return ("null", Value::Null),
+            ResultValue::Blob(bytes) => return ("blob", BASE64_STANDARD.encode(bytes).into()),
+            ResultValue::Array(cells) => {
                 // Derive the array's field type from a sample value, since an empty array needs one too. Decimals in an array are
                 // always doubles.
-                let sample = if jdbc == Jdbc::Numeric { "0.5" } else { "0" };
-                let (kind, _) = Cell::Text(sample.into()).typed(jdbc, numbers);
+                let sample = if jdbc == JdbcType::Numeric {
+                    "0.5"
+                } else {
+                    "0"
+                };
+                let (kind, _) = ResultValue::Text(sample.into()).typed(jdbc, numbers);
                 return (
                     kind,
                     cells
@@ -90,7 +94,7 @@ impl Cell {
                         .collect(),
                 );
             }
-            Cell::Text(text) => text,
+            ResultValue::Text(text) => text,
         };
         let long = || text.parse::<i64>().ok().map(|long| ("long", long.into()));
         let double = || {
@@ -99,12 +103,12 @@ impl Cell {
                 .map(|double| ("double", double_value(double)))
         };
         let typed = match jdbc {
-            Jdbc::Bit => Some(("boolean", (text != "0").into())),
-            Jdbc::BigInt if numbers.long_return_type == Some(NumberAs::Text) => None,
-            Jdbc::TinyInt | Jdbc::SmallInt | Jdbc::Integer | Jdbc::BigInt => long(),
-            Jdbc::Real | Jdbc::Double => double(),
-            Jdbc::Numeric | Jdbc::Decimal
-                if numbers.decimal_return_type == Some(NumberAs::Number) =>
+            JdbcType::Bit => Some(("boolean", (text != "0").into())),
+            JdbcType::BigInt if numbers.long_return_type == Some(NumberReturnType::Text) => None,
+            JdbcType::TinyInt | JdbcType::SmallInt | JdbcType::Integer | JdbcType::BigInt => long(),
+            JdbcType::Real | JdbcType::Double => double(),
+            JdbcType::Numeric | JdbcType::Decimal
+                if numbers.decimal_return_type == Some(NumberReturnType::Number) =>
             {
                 long().or_else(double)
             }
@@ -113,11 +117,11 @@ impl Cell {
         typed.unwrap_or_else(|| ("string", text.as_str().into()))
     }
 
-    fn field(&self, jdbc: Jdbc, numbers: Numbers) -> String {
+    fn field(&self, jdbc: JdbcType, numbers: ResultSetOptions) -> String {
         let (kind, value) = self.typed(jdbc, numbers);
         match self {
-            Cell::Null => String::from(r#"{"isNull":true}"#),
-            Cell::Array(_) => format!(r#"{{"arrayValue":{{"{kind}Values":{value}}}}}"#),
+            ResultValue::Null => String::from(r#"{"isNull":true}"#),
+            ResultValue::Array(_) => format!(r#"{{"arrayValue":{{"{kind}Values":{value}}}}}"#),
             _ => format!(r#"{{"{kind}Value":{value}}}"#),
         }
     }
@@ -135,10 +139,10 @@ pub(crate) fn joined(items: impl Iterator<Item = String>) -> String {
     items.collect::<Vec<_>>().join(",")
 }
 
-impl Column {
+impl ColumnMetadata {
     fn metadata(&self) -> Value {
         let (own, base) = if self.is_array {
-            (Jdbc::Array, self.jdbc as i32)
+            (JdbcType::Array, self.jdbc as i32)
         } else {
             (self.jdbc, 0)
         };
@@ -146,13 +150,13 @@ impl Column {
     }
 }
 
-impl Records {
-    pub(crate) fn push(&mut self, row: Vec<Cell>) -> Result<(), Refusal> {
-        let bytes = OVERHEAD_BYTES + row.iter().map(Cell::bytes).sum::<usize>();
+impl StatementResult {
+    pub(crate) fn push(&mut self, row: Vec<ResultValue>) -> Result<(), DataApiError> {
+        let bytes = OVERHEAD_BYTES + row.iter().map(ResultValue::bytes).sum::<usize>();
         self.bytes += bytes;
         self.rows.push(row);
         if self.bytes > BYTES_MAX {
-            Err(Refusal::too_large())
+            Err(DataApiError::too_large())
         } else {
             Ok(())
         }
@@ -165,12 +169,12 @@ impl Records {
     }
 
     /// Formats the statement's result as the JSON body of an `ExecuteStatement` response.
-    pub(crate) fn answer(&self, request: &Request) -> Result<String, Refusal> {
+    pub(crate) fn answer(&self, request: &DataApiRequest) -> Result<String, DataApiError> {
         let numbers = request.result_set_options;
         let updated = self.updated;
         let mut members = if self.columns.is_empty() {
             self.update_result()
-        } else if request.format_records_as == Some(Format::Json) {
+        } else if request.format_records_as == Some(RecordsFormat::Json) {
             json!({ "formattedRecords": self.formatted(numbers)? })
         } else {
             let records = joined(self.rows.iter().map(|row| {
@@ -180,7 +184,7 @@ impl Records {
                     .map(|(cell, column)| cell.field(column.jdbc, numbers));
                 format!("[{}]", joined(fields))
             }));
-            let columns: Value = self.columns.iter().map(Column::metadata).collect();
+            let columns: Value = self.columns.iter().map(ColumnMetadata::metadata).collect();
             let metadata = if request.include_result_metadata {
                 format!(r#","columnMetadata":{columns}"#)
             } else {
@@ -194,9 +198,9 @@ impl Records {
         Ok(members.to_string())
     }
 
-    fn formatted(&self, numbers: Numbers) -> Result<String, Refusal> {
+    fn formatted(&self, numbers: ResultSetOptions) -> Result<String, DataApiError> {
         let rows = joined(self.rows.iter().map(|row| {
-            let member = |(cell, column): (&Cell, &Column)| {
+            let member = |(cell, column): (&ResultValue, &ColumnMetadata)| {
                 format!(
                     "{}:{}",
                     json!(column.label),
@@ -206,7 +210,7 @@ impl Records {
             format!("{{{}}}", joined(row.iter().zip(&self.columns).map(member)))
         }));
         if rows.len() > FORMATTED_BYTES_MAX {
-            Err(Refusal::too_large())
+            Err(DataApiError::too_large())
         } else {
             Ok(format!("[{rows}]"))
         }
@@ -217,18 +221,18 @@ impl Records {
 mod tests {
     use super::*;
 
-    fn text(text: &str) -> Cell {
-        Cell::Text(text.into())
+    fn text(text: &str) -> ResultValue {
+        ResultValue::Text(text.into())
     }
 
-    fn answer(jdbc: Jdbc, cell: Cell, request: &str) -> Value {
-        let mut records = Records::default();
-        records.columns.push(Column {
+    fn answer(jdbc: JdbcType, cell: ResultValue, request: &str) -> Value {
+        let mut records = StatementResult::default();
+        records.columns.push(ColumnMetadata {
             name: "own".into(),
             label: "a\"b".into(),
             type_name: String::new(),
             jdbc,
-            is_array: matches!(cell, Cell::Array(_)),
+            is_array: matches!(cell, ResultValue::Array(_)),
         });
         records.push(vec![cell]).unwrap();
         let answer = records.answer(&serde_json::from_str(request).unwrap());
@@ -241,19 +245,19 @@ mod tests {
         let options = r#"{"resultSetOptions":{"decimalReturnType":"DOUBLE_OR_LONG","longReturnType":"STRING"}}"#;
         #[rustfmt::skip]
         let cases = [
-            (Jdbc::Integer, Cell::Null, "{}", json!({"isNull": true})),
-            (Jdbc::Bit, text("0"), "{}", json!({"booleanValue": false})),
-            (Jdbc::BigInt, text("9223372036854775807"), "{}", json!({"longValue": i64::MAX})),
-            (Jdbc::BigInt, text("9223372036854775808"), "{}", json!({"stringValue": "9223372036854775808"})),
-            (Jdbc::BigInt, text("7"), options, json!({"stringValue": "7"})),
-            (Jdbc::Double, text("-inf"), "{}", json!({"doubleValue": "-Infinity"})),
-            (Jdbc::Decimal, text("1.50"), "{}", json!({"stringValue": "1.50"})),
-            (Jdbc::Decimal, text("1.50"), options, json!({"doubleValue": 1.5})),
-            (Jdbc::Numeric, text("2"), options, json!({"longValue": 2})),
-            (Jdbc::VarChar, text("\"é\n"), "{}", json!({"stringValue": "\"é\n"})),
-            (Jdbc::Binary, Cell::Blob(vec![0, 255]), "{}", json!({"blobValue": "AP8="})),
-            (Jdbc::Integer, Cell::Array(vec![text("1")]), "{}", json!({"arrayValue": {"longValues": [1]}})),
-            (Jdbc::Bit, Cell::Array(Vec::new()), "{}", json!({"arrayValue": {"booleanValues": []}})),
+            (JdbcType::Integer, ResultValue::Null, "{}", json!({"isNull": true})),
+            (JdbcType::Bit, text("0"), "{}", json!({"booleanValue": false})),
+            (JdbcType::BigInt, text("9223372036854775807"), "{}", json!({"longValue": i64::MAX})),
+            (JdbcType::BigInt, text("9223372036854775808"), "{}", json!({"stringValue": "9223372036854775808"})),
+            (JdbcType::BigInt, text("7"), options, json!({"stringValue": "7"})),
+            (JdbcType::Double, text("-inf"), "{}", json!({"doubleValue": "-Infinity"})),
+            (JdbcType::Decimal, text("1.50"), "{}", json!({"stringValue": "1.50"})),
+            (JdbcType::Decimal, text("1.50"), options, json!({"doubleValue": 1.5})),
+            (JdbcType::Numeric, text("2"), options, json!({"longValue": 2})),
+            (JdbcType::VarChar, text("\"é\n"), "{}", json!({"stringValue": "\"é\n"})),
+            (JdbcType::Binary, ResultValue::Blob(vec![0, 255]), "{}", json!({"blobValue": "AP8="})),
+            (JdbcType::Integer, ResultValue::Array(vec![text("1")]), "{}", json!({"arrayValue": {"longValues": [1]}})),
+            (JdbcType::Bit, ResultValue::Array(Vec::new()), "{}", json!({"arrayValue": {"booleanValues": []}})),
         ];
         for (jdbc, cell, request, field) in cases {
             assert_eq!(answer(jdbc, cell, request)["records"], json!([[field]]));
@@ -264,15 +268,16 @@ mod tests {
     fn formatted_records_go_by_label_and_replace_records_and_metadata() {
         let request = r#"{"formatRecordsAs":"JSON","includeResultMetadata":true}"#;
         assert_eq!(
-            answer(Jdbc::Integer, text("7"), request),
+            answer(JdbcType::Integer, text("7"), request),
             json!({"formattedRecords": r#"[{"a\"b":7}]"#, "numberOfRecordsUpdated": 0})
         );
     }
 
     #[test]
     fn all_rows_together_have_at_most_one_mebibyte() {
-        let mut records = Records::default();
-        let pushed = [1_048_000, 600].map(|bytes| records.push(vec![Cell::Blob(vec![0; bytes])]));
-        assert_eq!(pushed, [Ok(()), Err(Refusal::too_large())]);
+        let mut records = StatementResult::default();
+        let pushed =
+            [1_048_000, 600].map(|bytes| records.push(vec![ResultValue::Blob(vec![0; bytes])]));
+        assert_eq!(pushed, [Ok(()), Err(DataApiError::too_large())]);
     }
 }

@@ -5,7 +5,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde::de::{Error, IgnoredAny};
 use serde::{Deserialize, Deserializer};
 
-use crate::refusal::Refusal;
+use crate::error::DataApiError;
 
 const BYTES_MAX: usize = 4 << 20;
 const SQL_CHARS_MAX: usize = 65_536;
@@ -13,7 +13,7 @@ const SQL_CHARS_MAX: usize = 65_536;
 /// The union of the request parameters of the Data API's five operations.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct Request {
+pub(crate) struct DataApiRequest {
     pub(crate) resource_arn: String,
     pub(crate) secret_arn: String,
     /// The database user with which the console logs in when there is no secret.
@@ -22,31 +22,31 @@ pub(crate) struct Request {
     pub(crate) sql: String,
     pub(crate) database: String,
     schema: String,
-    pub(crate) parameters: Vec<Parameter>,
-    pub(crate) parameter_sets: Vec<Vec<Parameter>>,
+    pub(crate) parameters: Vec<SqlParameter>,
+    pub(crate) parameter_sets: Vec<Vec<SqlParameter>>,
     pub(crate) transaction_id: String,
     pub(crate) include_result_metadata: bool,
     pub(crate) continue_after_timeout: bool,
-    pub(crate) format_records_as: Option<Format>,
-    pub(crate) result_set_options: Numbers,
+    pub(crate) format_records_as: Option<RecordsFormat>,
+    pub(crate) result_set_options: ResultSetOptions,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
-pub(crate) enum Format {
+pub(crate) enum RecordsFormat {
     None,
     Json,
 }
 
 #[derive(Default, Clone, Copy, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Numbers {
-    pub(crate) decimal_return_type: Option<NumberAs>,
-    pub(crate) long_return_type: Option<NumberAs>,
+pub(crate) struct ResultSetOptions {
+    pub(crate) decimal_return_type: Option<NumberReturnType>,
+    pub(crate) long_return_type: Option<NumberReturnType>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
-pub(crate) enum NumberAs {
+pub(crate) enum NumberReturnType {
     #[serde(rename = "STRING")]
     Text,
     #[serde(rename = "LONG", alias = "DOUBLE_OR_LONG")]
@@ -55,15 +55,15 @@ pub(crate) enum NumberAs {
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Parameter {
+pub(crate) struct SqlParameter {
     pub(crate) name: String,
-    pub(crate) value: Given,
-    pub(crate) type_hint: Option<Hint>,
+    pub(crate) value: ParameterValue,
+    pub(crate) type_hint: Option<TypeHint>,
 }
 
 /// A parameter's value. As at AWS, it cannot be an array.
 #[derive(Debug, Deserialize)]
-pub(crate) enum Given {
+pub(crate) enum ParameterValue {
     #[serde(rename = "isNull")]
     Null(IgnoredAny),
     #[serde(rename = "booleanValue")]
@@ -80,7 +80,7 @@ pub(crate) enum Given {
 
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
-pub(crate) enum Hint {
+pub(crate) enum TypeHint {
     Date,
     Decimal,
     Json,
@@ -101,15 +101,15 @@ fn blob<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {
         .map_err(Error::custom)
 }
 
-impl Request {
-    pub(crate) fn read(body: &[u8], needs_secret: bool) -> Result<Request, Refusal> {
+impl DataApiRequest {
+    pub(crate) fn read(body: &[u8], needs_secret: bool) -> Result<DataApiRequest, DataApiError> {
         if body.len() > BYTES_MAX {
-            return Err(Refusal::BadRequest(format!(
+            return Err(DataApiError::BadRequest(format!(
                 "A request has at most {BYTES_MAX} bytes."
             )));
         }
-        let request: Request = serde_json::from_slice(body).map_err(|error| {
-            Refusal::BadRequest(format!(
+        let request: DataApiRequest = serde_json::from_slice(body).map_err(|error| {
+            DataApiError::BadRequest(format!(
                 "The request cannot be read: {:.300}",
                 error.to_string()
             ))
@@ -128,6 +128,6 @@ impl Request {
             } else {
                 return Ok(request);
             };
-        Err(Refusal::Invalid(why.to_owned()))
+        Err(DataApiError::Invalid(why.to_owned()))
     }
 }

@@ -9,25 +9,25 @@ use http::{HeaderValue, Method, Response};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use quorate_wire::access::{self, Depth, Effect, Needs};
+use quorate_wire::access::{self, AuditCategory, ContextDepth, RequiredPermissions};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::protocol::Protocol;
-use quorate_wire::service::{Answer, Call, Service};
+use quorate_wire::service::{ApiResponseFuture, AwsService, VerifiedCall};
 
-use crate::directory::Directory;
-use crate::placeholders::Statement;
+use crate::cluster_lookup::ClusterLookup;
+use crate::error::DataApiError;
+use crate::placeholders::RewrittenStatement;
 use crate::records::joined;
-use crate::refusal::Refusal;
-use crate::request::Request;
-use crate::session::{Login, Step};
-use crate::sessions::{Held, Sessions};
+use crate::request::DataApiRequest;
+use crate::session::{DatabaseLogin, SessionCommand};
+use crate::session_pool::{PooledSession, SessionPool};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(45);
 /// The timeout for a statement with `continueAfterTimeout`.
 const CONTINUED_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Operation {
+enum DataApiOperation {
     Execute,
     Batch,
     Begin,
@@ -39,64 +39,64 @@ fn name_of(path: &str) -> String {
     path.replace("Execute", "ExecuteStatement")
 }
 
-impl Operation {
-    fn of(call: &Call) -> Option<Operation> {
+impl DataApiOperation {
+    fn of(call: &VerifiedCall) -> Option<DataApiOperation> {
         let path = call
             .target
             .strip_prefix('/')
             .filter(|_| call.method == Method::POST)?;
         Some(match name_of(path).as_str() {
-            "ExecuteStatement" => Operation::Execute,
-            "BatchExecuteStatement" => Operation::Batch,
-            "BeginTransaction" => Operation::Begin,
-            "CommitTransaction" => Operation::Commit,
-            "RollbackTransaction" => Operation::Rollback,
+            "ExecuteStatement" => DataApiOperation::Execute,
+            "BatchExecuteStatement" => DataApiOperation::Batch,
+            "BeginTransaction" => DataApiOperation::Begin,
+            "CommitTransaction" => DataApiOperation::Commit,
+            "RollbackTransaction" => DataApiOperation::Rollback,
             _ => return None,
         })
     }
 
     fn ends_transaction(self) -> bool {
-        matches!(self, Operation::Commit | Operation::Rollback)
+        matches!(self, DataApiOperation::Commit | DataApiOperation::Rollback)
     }
 }
 
 /// The Data API of all regions that a gateway serves.
 pub struct DataService {
-    directory: Box<dyn Directory>,
-    sessions: Arc<Sessions>,
+    directory: Box<dyn ClusterLookup>,
+    sessions: Arc<SessionPool>,
 }
 
 impl DataService {
     /// Starts the task that ends idle sessions.
     #[must_use]
-    pub fn start(directory: Box<dyn Directory>) -> DataService {
+    pub fn start(directory: Box<dyn ClusterLookup>) -> DataService {
         DataService {
             directory,
-            sessions: Sessions::start(),
+            sessions: SessionPool::start(),
         }
     }
 
-    async fn answer(&self, call: &Call) -> Result<String, Refusal> {
-        let operation = Operation::of(call).ok_or_else(|| {
-            Refusal::BadRequest(format!(
+    async fn answer(&self, call: &VerifiedCall) -> Result<String, DataApiError> {
+        let operation = DataApiOperation::of(call).ok_or_else(|| {
+            DataApiError::BadRequest(format!(
                 "{} {:.64} is not offered.",
                 call.method, call.target
             ))
         })?;
-        let mut request = Request::read(&call.body, !self.directory.is_for_console())?;
+        let mut request = DataApiRequest::read(&call.body, !self.directory.is_for_console())?;
         let writer = self.directory.writer(call, &request.resource_arn).await?;
-        let is_new = operation == Operation::Begin
+        let is_new = operation == DataApiOperation::Begin
             || (request.transaction_id.is_empty() && !operation.ends_transaction());
         let held = if is_new {
             let (user, password) = if request.secret_arn.is_empty() {
                 (request.username.clone(), request.password.clone())
             } else {
                 credentials(&self.directory.secret(call, &request.secret_arn).await?)
-                    .ok_or(Refusal::InvalidSecret)?
+                    .ok_or(DataApiError::InvalidSecret)?
             };
             let database = Some(request.database.clone()).filter(|name| !name.is_empty());
             self.sessions
-                .open(Login {
+                .open(DatabaseLogin {
                     writer,
                     user,
                     password,
@@ -106,14 +106,14 @@ impl DataService {
         } else {
             self.sessions.resume(&request)?
         };
-        if operation == Operation::Begin {
+        if operation == DataApiOperation::Begin {
             request.transaction_id = hex::encode(rand::random::<[u8; 32]>());
         }
         // Spawn a task, because the statement may outlive the call.
         let work = tokio::spawn(carry_out(self.sessions.clone(), held, operation, request));
         let done = timeout(CALL_TIMEOUT + Duration::from_secs(2), work).await;
-        done.map_err(|_| Refusal::Timeout)?
-            .map_err(|error| Refusal::lost(&error))?
+        done.map_err(|_| DataApiError::Timeout)?
+            .map_err(|error| DataApiError::lost(&error))?
     }
 }
 
@@ -125,11 +125,11 @@ fn credentials(secret: &str) -> Option<(String, String)> {
 
 /// Runs a Data API operation on a database session, and then keeps the session for later calls or closes it.
 async fn carry_out(
-    sessions: Arc<Sessions>,
-    mut held: Held,
-    operation: Operation,
-    request: Request,
-) -> Result<String, Refusal> {
+    sessions: Arc<SessionPool>,
+    mut held: PooledSession,
+    operation: DataApiOperation,
+    request: DataApiRequest,
+) -> Result<String, DataApiError> {
     let within = if request.continue_after_timeout {
         CONTINUED_TIMEOUT
     } else {
@@ -137,11 +137,11 @@ async fn carry_out(
     };
     let answer = timeout(within, run(&mut held, operation, &request))
         .await
-        .unwrap_or(Err(Refusal::Timeout));
+        .unwrap_or(Err(DataApiError::Timeout));
     let id = &request.transaction_id;
     if !id.is_empty()
         && !operation.ends_transaction()
-        && !matches!(answer, Err(Refusal::Ended(_) | Refusal::Timeout))
+        && !matches!(answer, Err(DataApiError::Ended(_) | DataApiError::Timeout))
     {
         sessions.suspend(id, &request, held);
         return answer;
@@ -149,16 +149,20 @@ async fn carry_out(
     sessions.forget(id);
     match answer {
         Ok(_) => sessions.release(held).await,
-        Err(Refusal::Timeout | Refusal::Unsupported(_)) => held.abort().await,
+        Err(DataApiError::Timeout | DataApiError::Unsupported(_)) => held.abort().await,
         Err(_) => drop(held),
     }
     answer
 }
 
-async fn run(held: &mut Held, operation: Operation, request: &Request) -> Result<String, Refusal> {
-    let statement = Statement::of(&request.sql, held.login.writer.dialect);
+async fn run(
+    held: &mut PooledSession,
+    operation: DataApiOperation,
+    request: &DataApiRequest,
+) -> Result<String, DataApiError> {
+    let statement = RewrittenStatement::of(&request.sql, held.login.writer.dialect);
     let (step, answer) = match operation {
-        Operation::Execute => {
+        DataApiOperation::Execute => {
             let parameters = statement.bind(&request.parameters)?;
             return held
                 .session
@@ -166,17 +170,17 @@ async fn run(held: &mut Held, operation: Operation, request: &Request) -> Result
                 .await?
                 .answer(request);
         }
-        Operation::Batch => return run_batch(held, &statement, request).await,
-        Operation::Begin => (
-            Step::Begin,
+        DataApiOperation::Batch => return run_batch(held, &statement, request).await,
+        DataApiOperation::Begin => (
+            SessionCommand::Begin,
             json!({ "transactionId": request.transaction_id }),
         ),
-        Operation::Commit => (
-            Step::Commit,
+        DataApiOperation::Commit => (
+            SessionCommand::Commit,
             json!({ "transactionStatus": "Transaction Committed" }),
         ),
-        Operation::Rollback => (
-            Step::Rollback,
+        DataApiOperation::Rollback => (
+            SessionCommand::Rollback,
             json!({ "transactionStatus": "Rollback Complete" }),
         ),
     };
@@ -186,14 +190,14 @@ async fn run(held: &mut Held, operation: Operation, request: &Request) -> Result
 
 /// Runs a batch of parameter sets. Outside a transaction it gets its own, because an error could not say which sets were applied.
 async fn run_batch(
-    held: &mut Held,
-    statement: &Statement,
-    request: &Request,
-) -> Result<String, Refusal> {
+    held: &mut PooledSession,
+    statement: &RewrittenStatement,
+    request: &DataApiRequest,
+) -> Result<String, DataApiError> {
     let session = &mut held.session;
     let is_alone = request.transaction_id.is_empty();
     if is_alone {
-        session.step(Step::Begin).await?;
+        session.step(SessionCommand::Begin).await?;
     }
     let mut results = Vec::new();
     for set in &request.parameter_sets {
@@ -206,7 +210,7 @@ async fn run_batch(
         );
     }
     if is_alone {
-        session.step(Step::Commit).await?;
+        session.step(SessionCommand::Commit).await?;
     }
     Ok(format!(
         r#"{{"updateResults":[{}]}}"#,
@@ -214,7 +218,7 @@ async fn run_batch(
     ))
 }
 
-impl Service for DataService {
+impl AwsService for DataService {
     fn signing_name(&self) -> &'static str {
         if self.directory.is_for_console() {
             "sql"
@@ -223,17 +227,18 @@ impl Service for DataService {
         }
     }
 
-    fn operation(&self, call: &Call) -> Option<access::Operation> {
-        Operation::of(call)
-            .map(|_| access::Operation::new(&name_of(&call.target[1..]), Effect::DataChange))
+    fn operation(&self, call: &VerifiedCall) -> Option<access::ApiOperation> {
+        DataApiOperation::of(call).map(|_| {
+            access::ApiOperation::new(&name_of(&call.target[1..]), AuditCategory::DataChange)
+        })
     }
 
-    fn needs<'a>(&'a self, call: &'a Call, _: Depth) -> Needs<'a> {
+    fn needs<'a>(&'a self, call: &'a VerifiedCall, _: ContextDepth) -> RequiredPermissions<'a> {
         Box::pin(async {
             let Some(operation) = self.operation(call) else {
                 return Ok(Vec::new());
             };
-            let request = Request::read(&call.body, !self.directory.is_for_console())?;
+            let request = DataApiRequest::read(&call.body, !self.directory.is_for_console())?;
             let action = format!("rds-data:{}", operation.name);
             self.directory
                 .needs(call, action, &request.resource_arn, &request.secret_arn)
@@ -241,7 +246,7 @@ impl Service for DataService {
         })
     }
 
-    fn call(&self, call: Call) -> Answer<'_> {
+    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
         Box::pin(async move {
             let mut response = match self.answer(&call).await {
                 Ok(members) => Response::new(members.into()),
@@ -262,13 +267,13 @@ impl Service for DataService {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sessions::tests::scripted;
+    use crate::session_pool::tests::scripted;
 
     /// Runs a Data API operation on a mock database session. Returns the commands that the session received, and whether its
     /// transaction is still open.
-    async fn outcome(operation: Operation, body: Value) -> (Vec<String>, bool) {
+    async fn outcome(operation: DataApiOperation, body: Value) -> (Vec<String>, bool) {
         let (sessions, held, transcript) = scripted();
-        let request = || serde_json::from_value::<Request>(body.clone()).unwrap();
+        let request = || serde_json::from_value::<DataApiRequest>(body.clone()).unwrap();
         if let Err(refusal) = carry_out(sessions.clone(), held, operation, request()).await {
             let status = FrontDoorError::from(refusal).status;
             assert_eq!(status.as_u16(), 400, "SDKs must not retry it");
@@ -280,12 +285,17 @@ mod tests {
     #[tokio::test]
     async fn a_transaction_outlives_an_error_but_not_a_deadlock_or_a_timeout() {
         for (operation, sql, steps, is_open) in [
-            (Operation::Begin, "", &["begin"][..], true),
-            (Operation::Execute, "fail", &["fail"], true),
-            (Operation::Execute, "deadlock", &["deadlock"], false),
-            (Operation::Execute, "hang", &["hang", "abort"], false),
-            (Operation::Commit, "", &["commit", "reset"], false),
-            (Operation::Rollback, "", &["rollback", "reset"], false),
+            (DataApiOperation::Begin, "", &["begin"][..], true),
+            (DataApiOperation::Execute, "fail", &["fail"], true),
+            (DataApiOperation::Execute, "deadlock", &["deadlock"], false),
+            (DataApiOperation::Execute, "hang", &["hang", "abort"], false),
+            (DataApiOperation::Commit, "", &["commit", "reset"], false),
+            (
+                DataApiOperation::Rollback,
+                "",
+                &["rollback", "reset"],
+                false,
+            ),
         ] {
             let found = outcome(operation, json!({"sql": sql, "transactionId": "t"})).await;
             assert_eq!(found.0, steps);
@@ -302,7 +312,7 @@ mod tests {
             ("t", &set, &["$1", "$1"]),
         ] {
             let body = json!({"sql": ":a", "transactionId": id, "parameterSets": [set, second]});
-            assert_eq!(outcome(Operation::Batch, body).await.0, steps);
+            assert_eq!(outcome(DataApiOperation::Batch, body).await.0, steps);
         }
     }
 }

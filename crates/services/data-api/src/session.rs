@@ -2,11 +2,11 @@
 
 use async_trait::async_trait;
 
-use crate::directory::Writer;
-use crate::placeholders::Statement;
-use crate::records::Records;
-use crate::refusal::Refusal;
-use crate::request::Parameter;
+use crate::cluster_lookup::WriterConnectionInfo;
+use crate::error::DataApiError;
+use crate::placeholders::RewrittenStatement;
+use crate::records::StatementResult;
+use crate::request::SqlParameter;
 
 /// A transaction is rolled back after this long without a call.
 pub(crate) const IDLE_S: u64 = 180;
@@ -17,8 +17,8 @@ pub(crate) const READ_BYTES_MAX: usize = 16 << 20;
 
 /// The login of a session. Sessions with equal logins are interchangeable in the pool.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Login {
-    pub(crate) writer: Writer,
+pub(crate) struct DatabaseLogin {
+    pub(crate) writer: WriterConnectionInfo,
     pub(crate) user: String,
     pub(crate) password: String,
     pub(crate) database: Option<String>,
@@ -26,7 +26,7 @@ pub(crate) struct Login {
 
 /// A session control command, such as BEGIN or COMMIT, which returns no rows.
 #[derive(Clone, Copy)]
-pub(crate) enum Step {
+pub(crate) enum SessionCommand {
     Begin,
     /// Commits the transaction, and fails if it was rolled back instead.
     Commit,
@@ -38,15 +38,15 @@ pub(crate) enum Step {
 }
 
 #[async_trait]
-pub(crate) trait Session: Send {
+pub(crate) trait DatabaseSession: Send {
     async fn run(
         &mut self,
-        statement: &Statement,
-        parameters: &[&Parameter],
-    ) -> Result<Records, Refusal>;
+        statement: &RewrittenStatement,
+        parameters: &[&SqlParameter],
+    ) -> Result<StatementResult, DataApiError>;
 
-    async fn step(&mut self, step: Step) -> Result<(), Refusal>;
+    async fn step(&mut self, step: SessionCommand) -> Result<(), DataApiError>;
 
     /// Ends the session, and the statement that it may still run.
-    async fn abort(self: Box<Self>, login: &Login) -> Result<(), Refusal>;
+    async fn abort(self: Box<Self>, login: &DatabaseLogin) -> Result<(), DataApiError>;
 }

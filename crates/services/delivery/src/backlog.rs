@@ -20,21 +20,21 @@ pub(crate) fn listed_bytes(record: &Value) -> usize {
     record.to_string().len() + 1
 }
 
-struct Entry {
+struct BacklogRecord {
     number: String,
     bytes: usize,
     record: Value,
 }
 
-pub(crate) struct Backlog {
+pub(crate) struct RecordBacklog {
     limits: BatchLimits,
-    entries: VecDeque<Entry>,
+    entries: VecDeque<BacklogRecord>,
     bytes: usize,
 }
 
-impl Backlog {
-    pub(crate) fn new(limits: BatchLimits) -> Backlog {
-        Backlog {
+impl RecordBacklog {
+    pub(crate) fn new(limits: BatchLimits) -> RecordBacklog {
+        RecordBacklog {
             limits,
             entries: VecDeque::new(),
             bytes: 0,
@@ -48,7 +48,7 @@ impl Backlog {
     pub(crate) fn push(&mut self, number: String, record: Value) {
         let bytes = listed_bytes(&record);
         self.bytes += bytes;
-        self.entries.push_back(Entry {
+        self.entries.push_back(BacklogRecord {
             number,
             bytes,
             record,
@@ -85,7 +85,7 @@ mod tests {
 
     /// The last sequence number of each batch. A record of length n takes n + 3 bytes.
     fn cuts(lengths: &[usize], is_due: bool) -> Vec<String> {
-        let mut backlog = Backlog::new(BatchLimits {
+        let mut backlog = RecordBacklog::new(BatchLimits {
             records_max: 3,
             bytes_max: 20,
             window: Duration::ZERO,

@@ -2,16 +2,16 @@
 
 use serde_json::Value;
 
-use crate::model::Mapping;
+use crate::model::EventSourceMapping;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Batch<'a> {
+pub(crate) struct DeliveryBatch<'a> {
     pub(crate) records: &'a [Value],
     /// The invocations that count against `MaximumRetryAttempts`.
     pub(crate) attempts: u64,
 }
 
-impl<'a> Batch<'a> {
+impl<'a> DeliveryBatch<'a> {
     /// The first record that a function's answer reports as failed. A malformed report fails them all.
     pub(crate) fn first_failure(&self, answer: &[u8]) -> Option<usize> {
         if answer.is_empty() {
@@ -37,15 +37,19 @@ impl<'a> Batch<'a> {
 
     /// The batches to retry after the Lambda function failed at the record with index `at`, in order. As at AWS, bisecting a batch
     /// does not count as a retry.
-    pub(crate) fn after_failure(self, at: usize, mapping: &Mapping) -> Vec<Batch<'a>> {
+    pub(crate) fn after_failure(
+        self,
+        at: usize,
+        mapping: &EventSourceMapping,
+    ) -> Vec<DeliveryBatch<'a>> {
         let records = &self.records[at..];
         match (mapping.bisects, at, records.len()) {
             (true, 0, length @ 2..) => records
                 .chunks(length.div_ceil(2))
-                .map(|records| Batch { records, ..self })
+                .map(|records| DeliveryBatch { records, ..self })
                 .collect(),
-            (true, 1.., _) => vec![Batch { records, ..self }],
-            _ => vec![Batch {
+            (true, 1.., _) => vec![DeliveryBatch { records, ..self }],
+            _ => vec![DeliveryBatch {
                 records,
                 attempts: self.attempts + 1,
             }],
@@ -53,7 +57,11 @@ impl<'a> Batch<'a> {
     }
 
     /// How many of the batch's first records are discarded, with AWS's word for the reason.
-    pub(crate) fn given_up(&self, mapping: &Mapping, now_s: u64) -> (usize, &'static str) {
+    pub(crate) fn given_up(
+        &self,
+        mapping: &EventSourceMapping,
+        now_s: u64,
+    ) -> (usize, &'static str) {
         if mapping.retries_max.is_some_and(|max| self.attempts > max) {
             return (self.records.len(), "RetryAttemptsExhausted");
         }
@@ -87,7 +95,7 @@ mod tests {
 
     #[test]
     fn the_lowest_reported_record_counts_and_a_bad_report_fails_all() {
-        let batch = Batch {
+        let batch = DeliveryBatch {
             records: &records(),
             attempts: 0,
         };
@@ -111,16 +119,16 @@ mod tests {
 
     #[test]
     fn only_the_old_records_of_a_batch_are_given_up() {
-        let batch = Batch {
+        let batch = DeliveryBatch {
             records: &records(),
             attempts: 9,
         };
-        assert_eq!(batch.given_up(&Mapping::default(), 1_000).0, 0);
+        assert_eq!(batch.given_up(&EventSourceMapping::default(), 1_000).0, 0);
         assert_eq!(
             batch.given_up(
-                &Mapping {
+                &EventSourceMapping {
                     age_max_s: Some(60),
-                    ..Mapping::default()
+                    ..EventSourceMapping::default()
                 },
                 62
             ),

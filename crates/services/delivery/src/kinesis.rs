@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use quorate_base::UnixMillis;
-use quorate_metrics::{Recorder, Subject};
+use quorate_metrics::{MetricRecorder, MetricSubject};
 use serde_json::{Value, json};
 
 use crate::backlog::BatchLimits;
-use crate::feed::lane::Lane;
-use crate::feed::{Sink, backoff, key_hash};
+use crate::stream_feed::lane::ShardLane;
+use crate::stream_feed::{RecordSink, backoff, key_hash};
 
 /// A table's enabled Kinesis streaming destination.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,12 +22,12 @@ pub struct KinesisDestination {
     pub has_microseconds: bool,
 }
 
-pub(crate) struct Kinesis<'a> {
-    pub(crate) recorder: &'a Recorder,
+pub(crate) struct KinesisSink<'a> {
+    pub(crate) recorder: &'a MetricRecorder,
     pub(crate) destination: &'a KinesisDestination,
 }
 
-impl Kinesis<'_> {
+impl KinesisSink<'_> {
     fn record(&self, name: &str, unit: &'static str, value: u64) {
         let table = self
             .destination
@@ -35,7 +35,7 @@ impl Kinesis<'_> {
             .split('/')
             .nth(1)
             .unwrap_or_default();
-        let subject = Subject::new("AWS/DynamoDB")
+        let subject = MetricSubject::new("AWS/DynamoDB")
             .with("TableName", table)
             .with("DelegatedOperation", "PutRecords");
         self.recorder.sample(
@@ -46,7 +46,7 @@ impl Kinesis<'_> {
     }
 }
 
-impl Sink for Kinesis<'_> {
+impl RecordSink for KinesisSink<'_> {
     /// The limits of `PutRecords`.
     fn limits(&self) -> BatchLimits {
         BatchLimits {
@@ -92,7 +92,7 @@ impl Sink for Kinesis<'_> {
         Some(json!({ "entry": entry, "created": created, "units": units }))
     }
 
-    async fn deliver(&self, lane: Lane<'_>, mut records: Vec<Value>) {
+    async fn deliver(&self, lane: ShardLane<'_>, mut records: Vec<Value>) {
         self.record(
             "ConsumedChangeDataCaptureUnits",
             "Count",
@@ -107,7 +107,7 @@ impl Sink for Kinesis<'_> {
             let entries = Vec::from_iter(records.iter().map(|it| &it["entry"]));
             let input = json!({ "StreamName": self.destination.arn.rsplit('/').next(), "Records": entries });
             let answer = lane
-                .insist(|| {
+                .retry_until_success(|| {
                     self.record(
                         "AgeOfOldestUnreplicatedRecord",
                         "Milliseconds",

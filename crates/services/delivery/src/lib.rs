@@ -6,18 +6,20 @@
 mod api;
 mod backlog;
 mod batch;
-mod feed;
 mod filter;
-mod function;
 mod kinesis;
+mod lambda;
 mod logs;
 mod model;
 mod notifications;
 mod region;
+mod stream_feed;
 
-pub use api::MappingService;
+pub use api::EventSourceMappingService;
 pub use kinesis::KinesisDestination;
 pub use logs::{LogEntries, LogExport, LogJobs, LogSource, LogTarget};
 pub use model::last_failure;
-pub use notifications::{Message, Published, Publisher, Subscription, publish_events};
+pub use notifications::{
+    EventPublisher, SnsMessage, TopicSubscription, TransactionEvents, publish_events,
+};
 pub use region::DeliveryRegion;

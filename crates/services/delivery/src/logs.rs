@@ -8,14 +8,14 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError, Record, Txn, View};
-use quorate_metrics::{Recorder, Subject};
-use quorate_sdk::{ApiError, Client, Jobs};
+use quorate_metrics::{MetricRecorder, MetricSubject};
+use quorate_sdk::{ApiError, Client, LeasedJobs};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::feed::backoff;
 use crate::model::METRICS;
+use crate::stream_feed::backoff;
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
 /// The limits on one batch of exported log entries. They are within those of both CloudWatch Logs and Firehose.
@@ -71,11 +71,11 @@ pub trait LogSource: Send + Sync + 'static {
 
 /// The position up to which a database's or cache's log has been exported. Its id in the catalog is that of the log export.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct Cursor {
+struct LogExportCursor {
     after: (u64, u64),
 }
 
-impl Record for Cursor {
+impl Record for LogExportCursor {
     const TABLE: &'static str = "delivery/log-cursor";
     const VERSION: u32 = 1;
 }
@@ -86,7 +86,7 @@ pub struct LogJobs<S> {
     pub catalog: Catalog,
     pub client: Client,
     pub source: S,
-    pub recorder: Recorder,
+    pub recorder: MetricRecorder,
 }
 
 /// One background job: a log export, or the cleanup after one.
@@ -97,7 +97,7 @@ pub enum LogJob<L> {
     Forget(String),
 }
 
-impl<S: LogSource> Jobs for LogJobs<S> {
+impl<S: LogSource> LeasedJobs for LogJobs<S> {
     const NAME: &'static str = "log-exports";
     type Key = LogJob<S::Log>;
 
@@ -110,7 +110,7 @@ impl<S: LogSource> Jobs for LogJobs<S> {
         let exports = self.source.exports(view)?;
         let ids = BTreeSet::from_iter(exports.iter().map(|it| &it.id));
         let mut all = BTreeSet::from_iter(
-            view.table::<Cursor>()?
+            view.table::<LogExportCursor>()?
                 .iter()
                 .filter(|it| !ids.contains(&it.id))
                 .map(|it| LogJob::Forget(it.id.clone())),
@@ -136,14 +136,14 @@ impl<S: LogSource> Jobs for LogJobs<S> {
             LogJob::Forget(id) => {
                 return self
                     .catalog
-                    .commit(Txn::new().discard::<Cursor>(id))
+                    .commit(Txn::new().discard::<LogExportCursor>(id))
                     .await
                     .map(drop);
             }
         };
         let mut after = self
             .catalog
-            .read::<Cursor>(&export.id)
+            .read::<LogExportCursor>(&export.id)
             .await?
             .map_or((0, 0), |it| it.record.after);
         loop {
@@ -159,7 +159,7 @@ impl<S: LogSource> Jobs for LogJobs<S> {
                     self.count(&export.target, "Dropped", read.dropped as f64);
                     after = read.end;
                     self.catalog
-                        .commit(Txn::new().put(&export.id, &Cursor { after }))
+                        .commit(Txn::new().put(&export.id, &LogExportCursor { after }))
                         .await?;
                     // After a large read, continue without a pause: much more may be waiting.
                     if read.entries.iter().map(String::len).sum::<usize>() > ENTRY_BYTES_MAX {
@@ -204,7 +204,7 @@ impl<S: LogSource> LogJobs<S> {
     fn count(&self, target: &LogTarget, metric: &str, value: f64) {
         let (LogTarget::Stream(name, _) | LogTarget::Firehose(name)) = target;
         self.recorder.sample(
-            &[Subject::new(METRICS).with("Destination", name)],
+            &[MetricSubject::new(METRICS).with("Destination", name)],
             self.recorder.period().0,
             &[(metric, "Count", Some(value))],
         );

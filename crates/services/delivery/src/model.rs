@@ -11,7 +11,7 @@ pub(crate) const METRICS: &str = "Quorate/Delivery";
 
 /// An event source mapping. Id in the catalog: its UUID.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Mapping {
+pub(crate) struct EventSourceMapping {
     pub(crate) stream_arn: String,
     pub(crate) function_arn: String,
     /// The access key that created the event source mapping. Test mode needs it when each key has its own tables.
@@ -32,42 +32,47 @@ pub(crate) struct Mapping {
     pub(crate) tags: BTreeMap<String, String>,
 }
 
-impl Record for Mapping {
+impl Record for EventSourceMapping {
     const TABLE: &'static str = "delivery/mapping";
     const VERSION: u32 = 1;
 }
 
 /// How much of a shard was delivered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Position {
+pub(crate) enum ShardPosition {
     After(String),
     End,
 }
 
-impl Position {
+impl ShardPosition {
     /// A key that orders the positions of one shard. Sequence numbers are decimal.
     fn rank(&self) -> (usize, &str) {
         match self {
-            Position::After(number) => (number.len(), number),
-            Position::End => (usize::MAX, ""),
+            ShardPosition::After(number) => (number.len(), number),
+            ShardPosition::End => (usize::MAX, ""),
         }
     }
 }
 
 /// How far each shard of a stream has been delivered. Id in the catalog: a mapping's UUID, or a Kinesis destination's source.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Checkpoint {
+pub(crate) struct StreamCheckpoint {
     /// The position of each shard's slowest lane. A feed with another number of lanes starts there.
-    pub(crate) shards: BTreeMap<String, Position>,
+    pub(crate) shards: BTreeMap<String, ShardPosition>,
     pub(crate) failure: Option<String>,
     /// Each lane's position, for the shards in which they differ.
     #[serde(default)]
-    pub(crate) lanes: BTreeMap<String, Vec<Option<Position>>>,
+    pub(crate) lanes: BTreeMap<String, Vec<Option<ShardPosition>>>,
 }
 
-impl Checkpoint {
+impl StreamCheckpoint {
     /// The position of the lane `index` of `count`. None if it has not begun this shard.
-    pub(crate) fn position(&self, shard: &str, index: usize, count: usize) -> Option<Position> {
+    pub(crate) fn position(
+        &self,
+        shard: &str,
+        index: usize,
+        count: usize,
+    ) -> Option<ShardPosition> {
         match self.lanes.get(shard) {
             Some(lanes) if lanes.len() == count => lanes[index].clone(),
             _ => self.shards.get(shard).cloned(),
@@ -80,7 +85,7 @@ impl Checkpoint {
         shard: &str,
         index: usize,
         count: usize,
-        to: Position,
+        to: ShardPosition,
     ) -> bool {
         if self.position(shard, index, count).as_ref() == Some(&to) {
             return false;
@@ -92,7 +97,7 @@ impl Checkpoint {
         lanes[index] = Some(to);
         let slowest = lanes
             .iter()
-            .min_by_key(|it| it.as_ref().map(Position::rank));
+            .min_by_key(|it| it.as_ref().map(ShardPosition::rank));
         if let Some(Some(slowest)) = slowest {
             self.shards.insert(shard.to_owned(), slowest.clone());
         }
@@ -105,7 +110,7 @@ impl Checkpoint {
     }
 }
 
-impl Record for Checkpoint {
+impl Record for StreamCheckpoint {
     const TABLE: &'static str = "delivery/checkpoint";
     const VERSION: u32 = 1;
 }
@@ -113,7 +118,7 @@ impl Record for Checkpoint {
 /// Why the last delivery to an event source mapping or Kinesis destination failed, if it did.
 #[must_use]
 pub fn last_failure(view: &View, feed: &str) -> Option<String> {
-    view.read::<Checkpoint>(feed).map_or_else(
+    view.read::<StreamCheckpoint>(feed).map_or_else(
         |error| Some(error.to_string()),
         |stored| stored?.record.failure,
     )
@@ -123,29 +128,29 @@ pub fn last_failure(view: &View, feed: &str) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn after(number: &str) -> Position {
-        Position::After(number.into())
+    fn after(number: &str) -> ShardPosition {
+        ShardPosition::After(number.into())
     }
 
     #[test]
     fn a_shard_is_as_far_as_its_slowest_lane() {
-        let mut checkpoint = Checkpoint::default();
+        let mut checkpoint = StreamCheckpoint::default();
         checkpoint.advance("s", 0, 2, after("10"));
         assert_eq!(checkpoint.position("s", 0, 2), Some(after("10")));
         assert_eq!(checkpoint.position("s", 1, 2), None);
         assert_eq!(checkpoint.position("s", 0, 3), None);
         checkpoint.advance("s", 1, 2, after("9"));
-        checkpoint.advance("s", 0, 2, Position::End);
+        checkpoint.advance("s", 0, 2, ShardPosition::End);
         assert_eq!(checkpoint.position("s", 0, 3), Some(after("9")));
-        checkpoint.advance("s", 1, 2, Position::End);
-        assert_eq!(checkpoint.shards["s"], Position::End);
+        checkpoint.advance("s", 1, 2, ShardPosition::End);
+        assert_eq!(checkpoint.shards["s"], ShardPosition::End);
         assert!(checkpoint.lanes.is_empty());
     }
 
     #[test]
     fn a_checkpoint_without_lanes_holds_for_each_lane() {
         let stored = r#"{"shards":{"s":{"After":"7"}},"failure":null}"#;
-        let checkpoint: Checkpoint = serde_json::from_str(stored).unwrap();
+        let checkpoint: StreamCheckpoint = serde_json::from_str(stored).unwrap();
         assert_eq!(checkpoint.position("s", 3, 4), Some(after("7")));
     }
 }

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::{Revision, UnixMillis};
-use quorate_control::{Catalog, CatalogError, Record, Stored, Txn, View, key_of};
-use quorate_metrics::{Recorder, Subject};
+use quorate_control::{Catalog, CatalogError, Record, StoredRecord, Txn, View, key_of};
+use quorate_metrics::{MetricRecorder, MetricSubject};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::feed::backoff;
 use crate::model::METRICS;
+use crate::stream_feed::backoff;
 
 const CLAIM_TTL: Duration = Duration::from_secs(3);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,7 +24,7 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 const LOOK_BACK_MS: u64 = 30_000;
 
 /// An active event subscription, whose events are published to an SNS topic.
-pub struct Subscription {
+pub struct TopicSubscription {
     /// The event subscription's id, unique in the region.
     pub id: String,
     /// An SNS topic's ARN.
@@ -36,22 +36,22 @@ pub struct Subscription {
 /// The arguments of SNS's `Publish`.
 #[derive(Default)]
 #[allow(missing_docs, reason = "they are AWS's parameters")]
-pub struct Message {
+pub struct SnsMessage {
     pub subject: Option<String>,
     pub body: String,
     pub attributes: Vec<(&'static str, String)>,
 }
 
 /// The events of one transaction: its revision, and their messages for one subscription.
-pub type Published = (Revision, Vec<Message>);
+pub type TransactionEvents = (Revision, Vec<SnsMessage>);
 
 /// The source of the services' events, and the client that publishes them to topics.
-pub trait Publisher: Send + Sync + 'static {
+pub trait EventPublisher: Send + Sync + 'static {
     /// The catalog keys whose changes wake the event publisher.
     fn inputs(&self) -> Vec<String>;
 
     /// The active subscriptions.
-    fn subscriptions(&self, view: &View) -> Result<Vec<Subscription>, CatalogError>;
+    fn subscriptions(&self, view: &View) -> Result<Vec<TopicSubscription>, CatalogError>;
 
     /// Finds the first catalog transaction after the revision `after` that has events for the subscription `id`, and returns their
     /// SNS messages. Events before `since` are skipped. The subscription may already have ended.
@@ -61,7 +61,7 @@ pub trait Publisher: Send + Sync + 'static {
         id: &str,
         after: Revision,
         since: UnixMillis,
-    ) -> Result<Option<Published>, CatalogError>;
+    ) -> Result<Option<TransactionEvents>, CatalogError>;
 
     /// Whether this gateway has a webhook or a forwarded SNS endpoint for this topic.
     fn reaches(&self, topic: &str) -> bool;
@@ -70,13 +70,13 @@ pub trait Publisher: Send + Sync + 'static {
     fn publish(
         &self,
         topic: &str,
-        message: &Message,
+        message: &SnsMessage,
     ) -> impl Future<Output = Result<(), String>> + Send;
 }
 
 /// How far a subscription's events have been published. Id in the catalog: the subscription's.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct Cursor {
+struct SubscriptionCursor {
     /// The topic's ARN, kept here so that a resource's deletion event can be published after its subscription is gone.
     topic: String,
     since: UnixMillis,
@@ -84,21 +84,25 @@ struct Cursor {
     claimed_by: Option<String>,
 }
 
-impl Record for Cursor {
+impl Record for SubscriptionCursor {
     const TABLE: &'static str = "delivery/event-cursor";
     const VERSION: u32 = 1;
 }
 
-struct Sender<P> {
+struct NotificationSender<P> {
     catalog: Catalog,
     publisher: P,
-    recorder: Recorder,
+    recorder: MetricRecorder,
     name: String,
 }
 
 /// Publishes until the future is dropped. Each subscription has a task, so that a slow receiver delays no other.
-pub async fn publish_events(catalog: Catalog, publisher: impl Publisher, recorder: Recorder) {
-    let sender = Arc::new(Sender {
+pub async fn publish_events(
+    catalog: Catalog,
+    publisher: impl EventPublisher,
+    recorder: MetricRecorder,
+) {
+    let sender = Arc::new(NotificationSender {
         catalog,
         publisher,
         recorder,
@@ -122,9 +126,13 @@ pub async fn publish_events(catalog: Catalog, publisher: impl Publisher, recorde
     }
 }
 
-impl<P: Publisher> Sender<P> {
+impl<P: EventPublisher> NotificationSender<P> {
     fn inputs(&self) -> Vec<String> {
-        [self.publisher.inputs(), vec![key_of::<Cursor>("")]].concat()
+        [
+            self.publisher.inputs(),
+            vec![key_of::<SubscriptionCursor>("")],
+        ]
+        .concat()
     }
 
     /// The SNS topics that this gateway can publish to, by event subscription id. A deleted subscription is included while its
@@ -132,7 +140,7 @@ impl<P: Publisher> Sender<P> {
     fn topics(&self) -> Result<BTreeMap<String, String>, CatalogError> {
         let view = self.catalog.view();
         let mut topics = BTreeMap::from_iter(
-            view.list::<Cursor>()?
+            view.list::<SubscriptionCursor>()?
                 .into_iter()
                 .map(|it| (it.id, it.record.topic)),
         );
@@ -169,7 +177,7 @@ impl<P: Publisher> Sender<P> {
             .subscriptions(view)?
             .into_iter()
             .find(|it| it.id == id);
-        let Some(stored) = view.read::<Cursor>(id)? else {
+        let Some(stored) = view.read::<SubscriptionCursor>(id)? else {
             let Some(wanted) = wanted else {
                 return Ok(false);
             };
@@ -180,7 +188,7 @@ impl<P: Publisher> Sender<P> {
                 .catalog
                 .commit(Txn::new().insert(
                     id,
-                    &Cursor {
+                    &SubscriptionCursor {
                         topic: wanted.topic,
                         since,
                         after: Revision::default(),
@@ -197,14 +205,14 @@ impl<P: Publisher> Sender<P> {
         ) {
             (Some(wanted), _) if wanted.topic != cursor.topic => Txn::new().replace(
                 &stored,
-                &Cursor {
+                &SubscriptionCursor {
                     topic: wanted.topic,
                     ..cursor.clone()
                 },
             ),
             (_, Some((after, messages))) if messages.is_empty() => Txn::new().replace(
                 &stored,
-                &Cursor {
+                &SubscriptionCursor {
                     after,
                     ..cursor.clone()
                 },
@@ -223,23 +231,24 @@ impl<P: Publisher> Sender<P> {
 
     async fn deliver(
         &self,
-        stored: &Stored<Cursor>,
-        (revision, messages): Published,
+        stored: &StoredRecord<SubscriptionCursor>,
+        (revision, messages): TransactionEvents,
         failures: &mut u64,
     ) -> Result<(), CatalogError> {
         let view = self.catalog.view();
         let cursor = &stored.record;
         if cursor.claimed_by.as_ref() != Some(&self.name) {
-            let mut changes = view.watch(&[key_of::<Cursor>(&stored.id)]);
-            let moves = changes
-                .wait_for(|_| view.revision_of::<Cursor>(&stored.id) != Some(stored.revision));
+            let mut changes = view.watch(&[key_of::<SubscriptionCursor>(&stored.id)]);
+            let moves = changes.wait_for(|_| {
+                view.revision_of::<SubscriptionCursor>(&stored.id) != Some(stored.revision)
+            });
             if cursor.claimed_by.is_some() && timeout(CLAIM_TTL, moves).await.is_ok() {
                 return Ok(());
             }
             self.catalog
                 .commit(Txn::new().replace(
                     stored,
-                    &Cursor {
+                    &SubscriptionCursor {
                         claimed_by: Some(self.name.clone()),
                         ..cursor.clone()
                     },
@@ -253,7 +262,7 @@ impl<P: Publisher> Sender<P> {
             )
             .await
             .unwrap_or_else(|_| Err(String::from("It did not answer in time.")));
-            let topic = Subject::new(METRICS).with(
+            let topic = MetricSubject::new(METRICS).with(
                 "TopicName",
                 cursor.topic.rsplit(':').next().unwrap_or_default(),
             );
@@ -278,7 +287,7 @@ impl<P: Publisher> Sender<P> {
         *failures = 0;
         // Advance the subscription's cursor even if another gateway has taken over this message, or a slow receiver would get it
         // forever.
-        let pass = |it: &mut Cursor| {
+        let pass = |it: &mut SubscriptionCursor| {
             it.claimed_by = None;
             std::mem::replace(&mut it.after, revision) < revision
         };

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use quorate_control::{Catalog, CatalogError, Txn, View};
-use quorate_metrics::Recorder;
-use quorate_sdk::{Actor, Client, Jobs};
+use quorate_metrics::MetricRecorder;
+use quorate_sdk::{CallerIdentity, Client, LeasedJobs};
 
-use crate::feed::Feed;
-use crate::function::Function;
-use crate::kinesis::{Kinesis, KinesisDestination};
-use crate::model::{Checkpoint, Mapping};
+use crate::kinesis::{KinesisDestination, KinesisSink};
+use crate::lambda::LambdaSink;
+use crate::model::{EventSourceMapping, StreamCheckpoint};
+use crate::stream_feed::StreamFeed;
 
 /// The service's handle on one region.
 pub struct DeliveryRegion {
@@ -18,14 +18,14 @@ pub struct DeliveryRegion {
     /// The client for the region's AWS APIs.
     pub client: Client,
     /// The recorder of the region's delivery metrics.
-    pub recorder: Recorder,
+    pub recorder: MetricRecorder,
     /// Reads the Kinesis destinations from the tables' records.
     pub destinations: fn(&View) -> Result<Vec<KinesisDestination>, CatalogError>,
 }
 
 /// One background job of stream delivery.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Work {
+pub enum DeliveryJob {
     /// Delivery for an event source mapping, identified by its UUID. The job lasts through changes, and while the mapping is
     /// disabled: dropping it would leave its invocations running beside those of its successor.
     Function(String),
@@ -39,12 +39,15 @@ impl DeliveryRegion {
     async fn run_mapping(&self, uuid: &str) -> Result<(), CatalogError> {
         let view = self.catalog.view();
         let mut changes = view.subscribe();
-        let Some(mapping) = view.read::<Mapping>(uuid)?.map(|stored| stored.record) else {
+        let Some(mapping) = view
+            .read::<EventSourceMapping>(uuid)?
+            .map(|stored| stored.record)
+        else {
             return Ok(());
         };
         // A record that cannot be read counts as changed, and the next run reports the error.
         let is_unchanged = || {
-            let present = view.read::<Mapping>(uuid);
+            let present = view.read::<EventSourceMapping>(uuid);
             matches!(present, Ok(Some(it)) if it.record.modified_at == mapping.modified_at)
         };
         let changed = async {
@@ -56,8 +59,8 @@ impl DeliveryRegion {
             changed.await;
             return Ok(());
         }
-        let actor = Actor::authorized(&mapping.access_key);
-        let feed = Feed::open(
+        let actor = CallerIdentity::authorized(&mapping.access_key);
+        let feed = StreamFeed::open(
             &self.catalog,
             self.client.acting_as(actor),
             uuid,
@@ -66,16 +69,16 @@ impl DeliveryRegion {
             mapping.parallelism as usize,
         )
         .await?;
-        feed.run(&Function::new(&feed, uuid, &mapping), changed)
+        feed.run(&LambdaSink::new(&feed, uuid, &mapping), changed)
             .await
     }
 }
 
-impl Jobs for DeliveryRegion {
+impl LeasedJobs for DeliveryRegion {
     const NAME: &'static str = "delivery";
-    type Key = Work;
+    type Key = DeliveryJob;
 
-    fn wanted(&self, view: &View) -> Result<BTreeSet<Work>, CatalogError> {
+    fn wanted(&self, view: &View) -> Result<BTreeSet<DeliveryJob>, CatalogError> {
         // A gateway that forwards neither Lambda nor Kinesis leaves the delivery lease to other gateways.
         if !["lambda", "kinesis"]
             .iter()
@@ -83,24 +86,28 @@ impl Jobs for DeliveryRegion {
         {
             return Ok(BTreeSet::new());
         }
-        let checkpoints = view.table::<Checkpoint>()?;
-        let mappings = view.table::<Mapping>()?;
+        let checkpoints = view.table::<StreamCheckpoint>()?;
+        let mappings = view.table::<EventSourceMapping>()?;
         let destinations = (self.destinations)(view)?;
         let orphans = checkpoints.iter().filter(|it| {
             mappings.get(&it.id).is_none() && destinations.iter().all(|to| to.source != it.id)
         });
-        let mut all = BTreeSet::from_iter(orphans.map(|it| Work::Forget(it.id.clone())));
-        all.extend(mappings.iter().map(|it| Work::Function(it.id.clone())));
-        all.extend(destinations.into_iter().map(Work::Kinesis));
+        let mut all = BTreeSet::from_iter(orphans.map(|it| DeliveryJob::Forget(it.id.clone())));
+        all.extend(
+            mappings
+                .iter()
+                .map(|it| DeliveryJob::Function(it.id.clone())),
+        );
+        all.extend(destinations.into_iter().map(DeliveryJob::Kinesis));
         Ok(all)
     }
 
-    async fn run(&self, work: &Work) -> Result<(), CatalogError> {
+    async fn run(&self, work: &DeliveryJob) -> Result<(), CatalogError> {
         match work {
-            Work::Function(uuid) => self.run_mapping(uuid).await?,
-            Work::Kinesis(destination) => {
+            DeliveryJob::Function(uuid) => self.run_mapping(uuid).await?,
+            DeliveryJob::Kinesis(destination) => {
                 let source = &destination.source;
-                let feed = Feed::open(
+                let feed = StreamFeed::open(
                     &self.catalog,
                     self.client.clone(),
                     source,
@@ -109,15 +116,15 @@ impl Jobs for DeliveryRegion {
                     1,
                 )
                 .await?;
-                let sink = Kinesis {
+                let sink = KinesisSink {
                     recorder: &self.recorder,
                     destination,
                 };
                 feed.run(&sink, std::future::pending()).await?;
             }
-            Work::Forget(id) => {
+            DeliveryJob::Forget(id) => {
                 self.catalog
-                    .commit(Txn::new().discard::<Checkpoint>(id))
+                    .commit(Txn::new().discard::<StreamCheckpoint>(id))
                     .await?;
             }
         }

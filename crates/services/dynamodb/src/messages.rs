@@ -6,12 +6,14 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_dynamo_global::{Ask, Backlog, ProgressRequest, ReplicationProgress, Reply};
+use quorate_dynamo_global::{
+    ProgressRequest, ReplicationBacklog, ReplicationProgress, ReplicationRequest, Reply,
+};
 use quorate_dynamo_lang::{Item, Projection};
 use quorate_dynamo_store::{
-    Change, ChangePage, Extent, IndexRows, MemberId, OutboxEntry, Page, PartitionSpec, QueryPlan,
-    ScanPlan, SeedPart, Sequence, ShardId, SourceId, TapId, Taps, TxnId, WriteAnswer, WriteError,
-    WriteOp,
+    BulkLoadBatch, ChangeConsumerId, ChangeConsumers, ChangeLogExtent, ChangePage, ChangeSequence,
+    GsiOutboxEntry, GsiSenderId, ItemChange, NewGsiRows, PartitionSpec, QueryPlan,
+    RegionalReplicaId, ResultPage, ScanPlan, ShardId, TxnId, WriteAnswer, WriteError, WriteOp,
 };
 
 use crate::model::{IndexNumber, PartitionNumber};
@@ -27,14 +29,14 @@ pub(crate) const SEED: &str = "dynamodb.seed";
 
 /// One message of a partition's bulk load. The answer is `Result<(), String>`.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Seed {
+pub(crate) enum BulkLoadMessage {
     Begin(PartitionNumber, Box<PartitionSpec>),
-    Part(PartitionNumber, SeedPart),
+    Part(PartitionNumber, BulkLoadBatch),
 }
 
 /// A read's consistency level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Freshness {
+pub(crate) enum ReadConsistency {
     /// Reads from the leader, and sees all earlier acknowledged writes.
     Strong,
     /// Reads the replica's local state, which may be stale.
@@ -43,29 +45,29 @@ pub(crate) enum Freshness {
 
 /// An RPC request from a gateway or node to a partition's replica: the partition's number, and the operation.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Question {
+pub(crate) struct PartitionRequest {
     pub(crate) partition: PartitionNumber,
-    pub(crate) op: Op,
+    pub(crate) op: PartitionOp,
 }
 
 /// An operation that a replica of a DynamoDB partition is asked to perform.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Op {
+pub(crate) enum PartitionOp {
     /// Reads one item.
     Get {
         key: Item,
         projection: Option<Projection>,
-        freshness: Freshness,
+        freshness: ReadConsistency,
     },
     /// Runs one page of a `Query` on an item collection.
     Query {
         plan: QueryPlan,
-        freshness: Freshness,
+        freshness: ReadConsistency,
     },
     /// Scans one page of the partition.
     Scan {
         plan: ScanPlan,
-        freshness: Freshness,
+        freshness: ReadConsistency,
     },
     /// Writes one item. `images` says whether the reply includes the item's images.
     Write { write: Box<WriteOp>, images: bool },
@@ -74,38 +76,38 @@ pub(crate) enum Op {
     /// The second phase of a transaction: apply the decision in the partition that owns the hash position.
     Finish {
         txn: TxnId,
-        decision: Decision,
+        decision: TransactionDecision,
         position: u64,
     },
     /// Records a transaction's outcome, in a partition of the internal table of decisions. The first request wins.
     Decide {
         txn: TxnId,
-        wanted: Decision,
+        wanted: TransactionDecision,
         begun_ms: u64,
     },
     /// Delivers a base table partition's queued updates to a GSI partition. `fences` lists the ids that the sender had before its
     /// splits. The GSI partition refuses delayed updates under those ids from then on.
     Index {
-        fences: Vec<SourceId>,
-        source: SourceId,
-        entries: Vec<OutboxEntry>,
+        fences: Vec<GsiSenderId>,
+        source: GsiSenderId,
+        entries: Vec<GsiOutboxEntry>,
     },
     /// Report the replica's progress and size.
     Measure,
     /// At the leader of a table's first partition: draw capacity units from the table's or a GSI's token bucket.
     Draw {
         index: IndexNumber,
-        side: Side,
-        draw: Draw,
+        side: ThroughputKind,
+        draw: CapacityRequest,
     },
     /// Asks the partition's leader to wait, with a timeout, until its queued updates have reached the GSIs.
     Feed,
     /// At the leader: a change capture request from a stream or a backup.
-    Changes(ChangeOp),
+    Changes(ChangeLogOp),
     /// Writes that fill a table which is being created.
     Load(Vec<WriteOp>),
     /// A global table replication request from another region, for the partition's leader.
-    Peer(MemberId, Box<Ask>),
+    Peer(RegionalReplicaId, Box<ReplicationRequest>),
     /// Asks the leader of the partition that owns this hash position for its cross-region replication progress.
     Standing(u64, ProgressRequest),
     /// Asks the leader for a new GSI's rows, derived from a page of items that starts at this storage key. Only for nodes that
@@ -117,7 +119,7 @@ pub(crate) enum Op {
 
 /// The outcome of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Decision {
+pub(crate) enum TransactionDecision {
     Abort,
     /// The commit timestamp is the same in all partitions, so that a restore has all of the transaction or nothing.
     Commit {
@@ -127,37 +129,37 @@ pub(crate) enum Decision {
 
 /// A request to a partition's change log, on behalf of a stream or a backup.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum ChangeOp {
+pub(crate) enum ChangeLogOp {
     /// Updates the list of streams and backups that consume the partition's change log. The reply has the partition's hash range
-    /// and the log's extent. See `PartitionCalls::extents`.
+    /// and the log's extent. See `PartitionClient::extents`.
     Extent {
         position: u64,
-        taps: Taps,
+        taps: ChangeConsumers,
         seal_ms: Option<u64>,
     },
     /// Reads records from a stream shard.
-    Shard(ShardRead),
+    Shard(ShardReadRequest),
     /// Reads the first page of changes in this range of the change log.
-    Page(Range<Sequence>),
+    Page(Range<ChangeSequence>),
     /// Lets the partition trim its change log: this stream or backup no longer needs the changes before this sequence number.
-    Release(TapId, Sequence),
+    Release(ChangeConsumerId, ChangeSequence),
     /// Reads one page of the partition's items, as for a base backup, starting at this storage key.
     Copy(Vec<u8>),
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct ShardRead {
-    pub(crate) tap: TapId,
+pub(crate) struct ShardReadRequest {
+    pub(crate) tap: ChangeConsumerId,
     pub(crate) shard: ShardId,
-    pub(crate) start: ShardStart,
+    pub(crate) start: ShardStartPosition,
     pub(crate) limit: usize,
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) enum ShardStart {
+pub(crate) enum ShardStartPosition {
     Oldest,
     Latest,
-    At(Sequence),
+    At(ChangeSequence),
     Since(UnixMillis),
 }
 
@@ -177,7 +179,7 @@ pub(crate) enum ShardPage {
 
 /// The outcome of one write in a batch that fills a new table.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Loaded {
+pub(crate) enum LoadWriteOutcome {
     Done,
     Invalid(String),
     Again(String),
@@ -185,7 +187,7 @@ pub(crate) enum Loaded {
 
 /// A partition replica's reply to an operation.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Answer {
+pub(crate) enum PartitionResponse {
     /// The item with only the projected attributes, and the size of the full item.
     Item {
         item: Option<Item>,
@@ -193,43 +195,43 @@ pub(crate) enum Answer {
         version: u64,
     },
     /// Items of a query or scan.
-    Page(Page),
+    Page(ResultPage),
     /// The result of the write.
     Wrote(Box<WriteAnswer>),
     /// The write was refused.
-    NotWritten(NotWritten),
+    NotWritten(WriteRejection),
     /// The partition has checked a transaction's writes, and locked their items. Holds each write's result, and the lowest commit
     /// timestamp that the partition allows.
     Prepared(Vec<WriteAnswer>, u64),
     /// The prepare failed: each write's error, if it has one.
-    NotPrepared(Vec<Option<NotWritten>>),
+    NotPrepared(Vec<Option<WriteRejection>>),
     /// The outcome of the transaction.
-    Decided(Decision),
+    Decided(TransactionDecision),
     /// The request succeeded, and returns no data.
     Done,
     /// The replica's progress and size.
-    Measured(Measured),
+    Measured(ReplicaStats),
     /// The token bucket's reply: the capacity units that it granted, or how long to wait for some.
-    Drawn(Drawn),
+    Drawn(CapacityGrant),
     /// The partition has applied the transaction's commit or abort to its items, up to this hash position. After a split, items at
     /// later positions belong to another partition.
     Finished(u64),
-    Extent(Box<Extent>),
+    Extent(Box<ChangeLogExtent>),
     Shard(ShardPage),
     /// A page of changes; none if they have been trimmed.
     Changes(Option<ChangePage>),
     /// A page of items, and the storage key at which the next page starts.
-    Copied(Vec<Change>, Option<Vec<u8>>),
-    Loaded(Vec<Loaded>),
+    Copied(Vec<ItemChange>, Option<Vec<u8>>),
+    Loaded(Vec<LoadWriteOutcome>),
     Replied(Box<Reply>),
     /// The partition's cross-region replication status, and its last hash position.
     Standing(ReplicationProgress, u64),
-    IndexRows(IndexRows),
+    IndexRows(NewGsiRows),
 }
 
 /// Why a write was refused.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum NotWritten {
+pub(crate) enum WriteRejection {
     /// The write's condition does not hold for the stored item.
     ConditionFailed {
         /// The stored item, if any.
@@ -247,21 +249,21 @@ pub(crate) enum NotWritten {
     ReplicatedConflict,
 }
 
-impl From<WriteError> for NotWritten {
-    fn from(e: WriteError) -> NotWritten {
+impl From<WriteError> for WriteRejection {
+    fn from(e: WriteError) -> WriteRejection {
         match e {
-            WriteError::ConditionFailed { old } => NotWritten::ConditionFailed { old },
-            WriteError::Validation(e) => NotWritten::Validation(e.message),
-            WriteError::Conflict(_) => NotWritten::Conflict,
-            WriteError::CollectionFull => NotWritten::CollectionFull,
-            other => NotWritten::Failed(other.to_string()),
+            WriteError::ConditionFailed { old } => WriteRejection::ConditionFailed { old },
+            WriteError::Validation(e) => WriteRejection::Validation(e.message),
+            WriteError::Conflict(_) => WriteRejection::Conflict,
+            WriteError::CollectionFull => WriteRejection::CollectionFull,
+            other => WriteRejection::Failed(other.to_string()),
         }
     }
 }
 
 /// A replica's log progress, size and load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Measured {
+pub(crate) struct ReplicaStats {
     pub(crate) leads: bool,
     pub(crate) applied: u64,
     pub(crate) items: u64,
@@ -276,24 +278,24 @@ pub(crate) struct Measured {
 
 /// The request for a node's status of all its replicas.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct Census;
+pub(crate) struct NodeStatusRequest;
 
 /// One replica's status, in a node's report on all its replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Counted {
+pub(crate) struct ReplicaStatusEntry {
     pub(crate) partition: PartitionNumber,
-    pub(crate) measured: Measured,
+    pub(crate) measured: ReplicaStats,
     /// The index of the last entry of the replica's Raft log.
     pub(crate) last: u64,
     /// On the leader: the index up to which each replica has the leader's log.
     pub(crate) matched: Vec<(NodeId, u64)>,
     /// The replication backlog for each other region of a global table.
-    pub(crate) backlogs: BTreeMap<MemberId, Backlog>,
+    pub(crate) backlogs: BTreeMap<RegionalReplicaId, ReplicationBacklog>,
 }
 
 /// Why a replica did not complete a request. Only after `Unknown` may it have been executed.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Refusal {
+pub(crate) enum ReplicaRefusal {
     /// This replica is not the partition's leader. Holds the node of the probable leader, if known.
     NotLeader(Option<NodeId>),
     /// The request belongs elsewhere: its key is outside this partition's hash range, as after a split, or this node has no replica
@@ -309,14 +311,14 @@ pub(crate) enum Refusal {
 
 /// Whether a throughput limit is for reads or for writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) enum Side {
+pub(crate) enum ThroughputKind {
     Read,
     Write,
 }
 
 /// A throughput limit of a table or a GSI.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Limit {
+pub(crate) struct ThroughputLimit {
     /// The limit in capacity units per second.
     pub(crate) rate: u64,
     /// The number of seconds' worth of unused capacity that is kept for bursts.
@@ -325,9 +327,9 @@ pub(crate) struct Limit {
 
 /// A gateway's request to a token bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Draw {
+pub(crate) struct CapacityRequest {
     /// The throughput limit of the table or GSI, according to the gateway's view of the catalog.
-    pub(crate) limit: Limit,
+    pub(crate) limit: ThroughputLimit,
     /// Thousandths of capacity units that the gateway used beyond its last grant.
     pub(crate) owed: u64,
     /// The requested capacity, in thousandths of a unit.
@@ -336,7 +338,7 @@ pub(crate) struct Draw {
 
 /// A token bucket's reply to a request for capacity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Drawn {
+pub(crate) struct CapacityGrant {
     /// The granted capacity, in thousandths of a unit. It is at most the requested amount.
     pub(crate) granted: u64,
     /// If nothing was granted: the time to wait before retrying.

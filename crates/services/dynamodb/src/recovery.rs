@@ -4,27 +4,28 @@ use std::collections::BTreeSet;
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, BackupDamage, CatalogError, DamageRemedy, Draft, Objects, Record, Recoverable,
-    RecoveryPlan, RestoreProgress, Stored, key_of,
+    ArchivedBackup, BackupDamage, BackupObjects, CatalogDraft, CatalogError, DamageRemedy, Record,
+    RecoveryHooks, RecoveryPlan, RestoreProgress, StoredRecord, key_of,
 };
 
-use crate::ledger;
 use crate::model::{
-    Backup, BackupKind, BackupPoint, BackupState, FailedRestore, Filling, HomeId, IndexStatus,
-    NodeHome, PartitionRecord, PartitionState, Resumed, TableRecord, TableStatus, TableTaps,
+    Backup, BackupKind, BackupPoint, BackupState, DataFolderId, FailedRestore, IndexStatus,
+    InitialItemsSource, NodeDataFolder, PartitionRecord, PartitionState, SettingsToReenable,
+    TableChangeConsumers, TableRecord, TableStatus,
 };
+use crate::transaction_ledger;
 
 /// The disaster recovery hook of DynamoDB's tables.
-pub struct Tables;
+pub struct TableDisasterRecovery;
 
-impl Recoverable for Tables {
+impl RecoveryHooks for TableDisasterRecovery {
     fn kind(&self) -> &'static str {
         "table"
     }
 
     fn local_tables(&self) -> &'static [&'static str] {
         &[
-            NodeHome::TABLE,
+            NodeDataFolder::TABLE,
             PartitionRecord::TABLE,
             FailedRestore::TABLE,
         ]
@@ -34,14 +35,14 @@ impl Recoverable for Tables {
         &[Backup::TABLE]
     }
 
-    fn archived(&self, backups: &Draft) -> Result<Vec<Archived>, CatalogError> {
-        let row = |Stored { id, record, .. }: Stored<Backup>| {
+    fn archived(&self, backups: &CatalogDraft) -> Result<Vec<ArchivedBackup>, CatalogError> {
+        let row = |StoredRecord { id, record, .. }: StoredRecord<Backup>| {
             let latest = last_point_in_time(&record)?;
             let (earliest, _) = record.window(latest);
-            Some(Archived {
+            Some(ArchivedBackup {
                 name: Some(name_of(&record)),
                 earliest,
-                ..Archived::snapshot(
+                ..ArchivedBackup::snapshot(
                     &id,
                     &record.table_name,
                     latest,
@@ -55,9 +56,9 @@ impl Recoverable for Tables {
 
     fn receive(
         &self,
-        backups: &Draft,
+        backups: &CatalogDraft,
         id: &str,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
     ) -> Result<Option<String>, CatalogError> {
         let Some(backup) = backups.read::<Backup>(id)? else {
             return Ok(None);
@@ -70,7 +71,7 @@ impl Recoverable for Tables {
         Ok(catalog.add(id, &backup).map(|_| name))
     }
 
-    fn fork(&self, catalog: &mut Draft, now: UnixMillis) -> Result<(), CatalogError> {
+    fn fork(&self, catalog: &mut CatalogDraft, now: UnixMillis) -> Result<(), CatalogError> {
         let backups = catalog.list::<Backup>()?.into_iter();
         backups
             .filter(|stored| stored.record.state == BackupState::Open)
@@ -79,8 +80,8 @@ impl Recoverable for Tables {
 
     fn lose(
         &self,
-        catalog: &mut Draft,
-        backup: &Archived,
+        catalog: &mut CatalogDraft,
+        backup: &ArchivedBackup,
         _: &BTreeSet<String>,
         now: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
@@ -93,8 +94,8 @@ impl Recoverable for Tables {
 
     fn mend(
         &self,
-        catalog: &mut Draft,
-        backup: &Archived,
+        catalog: &mut CatalogDraft,
+        backup: &ArchivedBackup,
         _: &BackupDamage,
     ) -> Result<DamageRemedy, CatalogError> {
         let is_growing = |it: &Backup| {
@@ -110,15 +111,15 @@ impl Recoverable for Tables {
 
     fn restore(
         &self,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
         now: UnixMillis,
     ) -> Result<Vec<RecoveryPlan>, CatalogError> {
         let mut fates = Vec::new();
         let backups = catalog.list::<Backup>()?;
         catalog.discard_if(|backup: &Backup| backup.state == BackupState::Open)?;
-        for Stored { id, record, .. } in catalog.list::<TableRecord>()? {
-            if is_users(&id, &record) && record.filling != Some(Filling::Replica) {
-                fates.push(renew(catalog, &id, record, &backups, now));
+        for StoredRecord { id, record, .. } in catalog.list::<TableRecord>()? {
+            if is_users(&id, &record) && record.filling != Some(InitialItemsSource::Replica) {
+                fates.push(recreate_from_backup(catalog, &id, record, &backups, now));
             } else {
                 catalog.discard::<TableRecord>(&id);
             }
@@ -128,16 +129,16 @@ impl Recoverable for Tables {
 
     fn survive(
         &self,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
         zone: &ZoneName,
         _: UnixMillis,
     ) -> Result<Vec<RecoveryPlan>, CatalogError> {
-        for Stored { id, record, .. } in catalog.list::<NodeHome>()? {
+        for StoredRecord { id, record, .. } in catalog.list::<NodeDataFolder>()? {
             if id.parse().is_ok_and(|node: NodeId| node.zone() != *zone) {
                 catalog.put(
                     &id,
-                    &NodeHome {
-                        home: HomeId::LOST,
+                    &NodeDataFolder {
+                        home: DataFolderId::LOST,
                         ..record
                     },
                 );
@@ -155,7 +156,7 @@ impl Recoverable for Tables {
             })?;
         }
         catalog.change_all(|partition| keep_zone(partition, zone))?;
-        let fate = |table: Stored<TableRecord>| {
+        let fate = |table: StoredRecord<TableRecord>| {
             let mut own = records().filter(|partition| partition.table == table.record.number);
             let source = if own.all(|partition| is_settled_in(partition, zone)) {
                 "one of three copies, which may lack the last writes"
@@ -167,7 +168,7 @@ impl Recoverable for Tables {
         Ok(catalog.list()?.into_iter().filter_map(fate).collect())
     }
 
-    fn progress(&self, catalog: &Draft, id: &str) -> Result<RestoreProgress, CatalogError> {
+    fn progress(&self, catalog: &CatalogDraft, id: &str) -> Result<RestoreProgress, CatalogError> {
         Ok(
             match catalog.read::<TableRecord>(id)?.map(|table| table.status) {
                 Some(TableStatus::Creating) => RestoreProgress::UnderWay,
@@ -182,7 +183,7 @@ impl Recoverable for Tables {
 
 /// In disaster recovery, closes a backup that still captures its table's changes. A continuous backup is replaced by a new one.
 fn begin_anew(
-    catalog: &mut Draft,
+    catalog: &mut CatalogDraft,
     id: &str,
     mut backup: Backup,
     now: UnixMillis,
@@ -202,7 +203,7 @@ fn begin_anew(
 }
 
 fn is_users(id: &str, table: &TableRecord) -> bool {
-    id != ledger::TABLE && table.status != TableStatus::Deleting
+    id != transaction_ledger::TABLE && table.status != TableStatus::Deleting
 }
 
 /// A backup's latest restorable time.
@@ -226,8 +227,8 @@ fn name_of(backup: &Backup) -> String {
     }
 }
 
-fn objects_of(backup: &Backup, earliest: UnixMillis) -> Objects {
-    Objects {
+fn objects_of(backup: &Backup, earliest: UnixMillis) -> BackupObjects {
+    BackupObjects {
         names: backup.objects_since(earliest),
         manifest: None,
     }
@@ -251,7 +252,7 @@ fn is_settled_in(partition: &PartitionRecord, zone: &ZoneName) -> bool {
         .moving
         .as_ref()
         .is_some_and(|moving| moving.joins.zone() == *zone);
-    partition.offspring().next().is_none()
+    partition.pending_children().next().is_none()
         && !is_arriving
         && partition.replicas.iter().any(|node| node.zone() == *zone)
 }
@@ -265,22 +266,22 @@ fn keep_zone(partition: &mut PartitionRecord, zone: &ZoneName) {
         .iter()
         .filter(|node| node.zone() != *zone)
     {
-        partition.homes.insert(node.clone(), HomeId::LOST);
+        partition.homes.insert(node.clone(), DataFolderId::LOST);
         partition.joined.insert(node.clone());
     }
 }
 
 /// Schedules a table to be recreated from its latest backup.
-fn renew(
-    catalog: &mut Draft,
+fn recreate_from_backup(
+    catalog: &mut CatalogDraft,
     name: &str,
     mut table: TableRecord,
-    backups: &[Stored<Backup>],
+    backups: &[StoredRecord<Backup>],
     now: UnixMillis,
 ) -> RecoveryPlan {
     let backups = || backups.iter().map(|stored| &stored.record);
     let own = || backups().filter(|backup| backup.table.table_id == table.table_id);
-    let resumed = Resumed {
+    let resumed = SettingsToReenable {
         stream: table.taps.open_stream().map(|stream| stream.view),
         recovery: own()
             .find(|backup| Some(backup.tap) == table.taps.recovery())
@@ -289,7 +290,7 @@ fn renew(
     };
     let latest = own().filter_map(|backup| Some((backup, last_point_in_time(backup)?)));
     let latest = latest.max_by_key(|(_, point_in_time)| *point_in_time);
-    (table.status, table.taps) = (TableStatus::Creating, TableTaps::default());
+    (table.status, table.taps) = (TableStatus::Creating, TableChangeConsumers::default());
     table
         .global_indexes
         .retain(|index| index.status != IndexStatus::Deleting);
@@ -303,10 +304,10 @@ fn renew(
         fate.source = format!("backup {}", name_of(backup));
         fate.objects = objects_of(backup, point_in_time);
         let earlier = match table.filling.take() {
-            Some(Filling::Restore { resumes, .. }) => resumes,
+            Some(InitialItemsSource::Restore { resumes, .. }) => resumes,
             _ => None,
         };
-        table.filling = Some(Filling::Restore {
+        table.filling = Some(InitialItemsSource::Restore {
             from: BackupPoint {
                 region: None,
                 backup: backup.id(),
@@ -315,7 +316,7 @@ fn renew(
             },
             to_point_in_time: false,
             trouble: None,
-            resumes: Some(Resumed {
+            resumes: Some(SettingsToReenable {
                 since: now,
                 ..earlier.unwrap_or(resumed)
             }),

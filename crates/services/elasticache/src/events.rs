@@ -4,8 +4,8 @@ use quorate_base::UnixMillis;
 use quorate_control::{Txn, event_id};
 
 use crate::model::{
-    Cache, CacheKind, Desired, Event, EventSource, MemberNumber, MemberState, Settings,
-    ShardNumber, Snapshot, Status,
+    Cache, CacheKind, CacheSettings, CacheStatus, DesiredState, Event, EventSource, MemberNumber,
+    MemberState, ShardNumber, Snapshot,
 };
 
 /// Adds an event about a cache to a transaction.
@@ -49,8 +49,8 @@ pub(crate) fn failover(
 /// The event messages for members that have joined, been replaced or left between two versions of a cache's record.
 /// A creation or a deletion has one event for the whole cache, and users do not see a serverless cache's members.
 pub(crate) fn membership_changes(id: &str, before: &Cache, after: &Cache) -> Vec<String> {
-    if after.status == Status::Creating
-        || after.desired != Desired::Running
+    if after.status == CacheStatus::Creating
+        || after.desired != DesiredState::Running
         || after.settings.is_serverless()
     {
         return Vec::new();
@@ -97,7 +97,7 @@ fn add_event_of(
     txn: Txn,
     at: UnixMillis,
     id: &str,
-    (kind, settings): (CacheKind, &Settings),
+    (kind, settings): (CacheKind, &CacheSettings),
     message: &str,
 ) -> Txn {
     let source = match kind {
@@ -140,7 +140,7 @@ mod tests {
         );
         assert!(membership_changes("carts", &running, &running).is_empty());
         let creating = Cache {
-            status: Status::Creating,
+            status: CacheStatus::Creating,
             ..running.clone()
         };
         assert!(membership_changes("carts", &placed(0), &creating).is_empty());

@@ -7,8 +7,8 @@ pub mod api;
 pub mod controller;
 pub mod decide;
 pub mod events;
-pub mod exposure;
 pub mod model;
+pub mod network_exposure;
 pub mod offerings;
 pub mod recovery;
 #[cfg(test)]

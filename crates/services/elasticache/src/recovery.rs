@@ -4,33 +4,34 @@ use std::collections::BTreeSet;
 
 use quorate_base::{Epoch, UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, CatalogError, Draft, Objects, Record, Recoverable, RecoveryPlan, RestoreProgress,
-    Stored, View, is_object_of, key_of,
+    ArchivedBackup, BackupObjects, CatalogDraft, CatalogError, Record, RecoveryHooks, RecoveryPlan,
+    RestoreProgress, StoredRecord, View, is_object_of, key_of,
 };
 
 use crate::model::{
-    Auth, Cache, Desired, Event, Host, Member, MemberState, Order, Sentinel, Shard, SlotRange,
-    Snapshot, SnapshotSource, SnapshotStatus, Status,
+    Cache, CacheOperation, CacheStatus, ClientAuth, DesiredState, Event, HostEngineList,
+    MemberState, NodeSentinels, Shard, ShardMember, SlotRange, Snapshot, SnapshotSource,
+    SnapshotStatus,
 };
 
 /// The disaster recovery hook of ElastiCache.
-pub struct Caches;
+pub struct CacheDisasterRecovery;
 
-impl Recoverable for Caches {
+impl RecoveryHooks for CacheDisasterRecovery {
     fn kind(&self) -> &'static str {
         "cache"
     }
 
     fn local_tables(&self) -> &'static [&'static str] {
-        &[Host::TABLE, Sentinel::TABLE, Event::TABLE]
+        &[HostEngineList::TABLE, NodeSentinels::TABLE, Event::TABLE]
     }
 
     fn backup_tables(&self) -> &'static [&'static str] {
         &[Snapshot::TABLE]
     }
 
-    fn redact(&self, backups: &mut Draft) -> Result<(), CatalogError> {
-        backups.change_all(|snapshot: &mut Snapshot| snapshot.settings.auth = Auth::None)
+    fn redact(&self, backups: &mut CatalogDraft) -> Result<(), CatalogError> {
+        backups.change_all(|snapshot: &mut Snapshot| snapshot.settings.auth = ClientAuth::None)
     }
 
     fn is_unencrypted(&self, catalog: &View, object: &str) -> Result<bool, CatalogError> {
@@ -41,9 +42,9 @@ impl Recoverable for Caches {
             .is_some())
     }
 
-    fn archived(&self, backups: &Draft) -> Result<Vec<Archived>, CatalogError> {
-        let row = |Stored { id, record, .. }: Stored<Snapshot>| {
-            Archived::snapshot(
+    fn archived(&self, backups: &CatalogDraft) -> Result<Vec<ArchivedBackup>, CatalogError> {
+        let row = |StoredRecord { id, record, .. }: StoredRecord<Snapshot>| {
+            ArchivedBackup::snapshot(
                 &id,
                 &record.cache,
                 record.created_at,
@@ -56,9 +57,9 @@ impl Recoverable for Caches {
 
     fn receive(
         &self,
-        backups: &Draft,
+        backups: &CatalogDraft,
         id: &str,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
     ) -> Result<Option<String>, CatalogError> {
         let manual = |snapshot| Snapshot {
             source: SnapshotSource::Manual,
@@ -70,7 +71,7 @@ impl Recoverable for Caches {
 
     /// When a region is restored as a copy, fails the cache snapshots in progress. Their object names are not random, so the
     /// original and the copy must not both finish one.
-    fn fork(&self, catalog: &mut Draft, _: UnixMillis) -> Result<(), CatalogError> {
+    fn fork(&self, catalog: &mut CatalogDraft, _: UnixMillis) -> Result<(), CatalogError> {
         catalog.change_all(|snapshot: &mut Snapshot| {
             if snapshot.status == SnapshotStatus::Creating {
                 snapshot.status = SnapshotStatus::Failed;
@@ -81,8 +82,8 @@ impl Recoverable for Caches {
 
     fn lose(
         &self,
-        _: &mut Draft,
-        backup: &Archived,
+        _: &mut CatalogDraft,
+        backup: &ArchivedBackup,
         _: &BTreeSet<String>,
         _: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
@@ -91,19 +92,19 @@ impl Recoverable for Caches {
 
     fn restore(
         &self,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
         now: UnixMillis,
     ) -> Result<Vec<RecoveryPlan>, CatalogError> {
         let mut fates = Vec::new();
         for stored in catalog.list::<Cache>()? {
-            fates.extend(renew(catalog, stored, now)?);
+            fates.extend(recreate_from_snapshot(catalog, stored, now)?);
         }
         Ok(fates)
     }
 
     fn survive(
         &self,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
         zone: &ZoneName,
         now: UnixMillis,
     ) -> Result<Vec<RecoveryPlan>, CatalogError> {
@@ -122,7 +123,7 @@ impl Recoverable for Caches {
                     kept.len()
                 ),
                 _ => {
-                    fates.extend(renew(catalog, stored, now)?);
+                    fates.extend(recreate_from_snapshot(catalog, stored, now)?);
                     continue;
                 }
             };
@@ -132,7 +133,7 @@ impl Recoverable for Caches {
         Ok(fates)
     }
 
-    fn progress(&self, catalog: &Draft, id: &str) -> Result<RestoreProgress, CatalogError> {
+    fn progress(&self, catalog: &CatalogDraft, id: &str) -> Result<RestoreProgress, CatalogError> {
         let Some(cache) = catalog.read::<Cache>(id)? else {
             return Ok(RestoreProgress::Failed(None));
         };
@@ -143,7 +144,7 @@ impl Recoverable for Caches {
             .flat_map(|shard| shard.members.values());
         let settings = &cache.settings;
         Ok(match cache.status {
-            Status::CreateFailed | Status::RestoreFailed => {
+            CacheStatus::CreateFailed | CacheStatus::RestoreFailed => {
                 RestoreProgress::Failed(cache.status_detail)
             }
             _ if members.any(|member| member.node.is_none()) => RestoreProgress::Unplaced(format!(
@@ -151,13 +152,15 @@ impl Recoverable for Caches {
                 settings.engine.as_str(),
                 settings.engine_version
             )),
-            Status::Creating => RestoreProgress::UnderWay,
+            CacheStatus::Creating => RestoreProgress::UnderWay,
             _ => RestoreProgress::Back,
         })
     }
 }
 
-fn usable(catalog: &Draft) -> Result<impl Iterator<Item = Stored<Snapshot>> + use<>, CatalogError> {
+fn usable(
+    catalog: &CatalogDraft,
+) -> Result<impl Iterator<Item = StoredRecord<Snapshot>> + use<>, CatalogError> {
     let snapshots = catalog.list::<Snapshot>()?.into_iter();
     Ok(snapshots.filter(|stored| {
         matches!(
@@ -167,8 +170,8 @@ fn usable(catalog: &Draft) -> Result<impl Iterator<Item = Stored<Snapshot>> + us
     }))
 }
 
-fn objects_of(snapshot: &Snapshot) -> Objects {
-    Objects {
+fn objects_of(snapshot: &Snapshot) -> BackupObjects {
+    BackupObjects {
         names: snapshot
             .shards
             .iter()
@@ -181,7 +184,7 @@ fn objects_of(snapshot: &Snapshot) -> Objects {
 /// Moves a shard's primary to the `zone` that survived a disaster, so that no empty primary wipes its replica there. False if the
 /// shard has no data in that zone.
 fn keep_zone(shard: &mut Shard, zone: &ZoneName, is_cluster: bool, now: UnixMillis) -> bool {
-    let is_there = |member: &Member| member.zone().as_ref() == Some(zone);
+    let is_there = |member: &ShardMember| member.zone().as_ref() == Some(zone);
     if shard.primary.is_none() {
         return false;
     }
@@ -213,12 +216,12 @@ fn unplaced(old: &Shard, slots: Vec<SlotRange>, now: UnixMillis) -> Shard {
         .iter()
         .filter(|(_, member)| member.state != MemberState::Leaving);
     let members = staying.map(|(number, old)| {
-        let member = Member {
+        let member = ShardMember {
             cluster_id: old.cluster_id.clone(),
             created_at: old.created_at,
             incarnation: old.incarnation + 1,
             tags: old.tags.clone(),
-            ..Member::requested(old.endpoint, old.zone_asked.clone(), now)
+            ..ShardMember::requested(old.endpoint, old.zone_asked.clone(), now)
         };
         (*number, member)
     });
@@ -233,12 +236,12 @@ fn unplaced(old: &Shard, slots: Vec<SlotRange>, now: UnixMillis) -> Shard {
 }
 
 /// Schedules a cache to be recreated from its latest snapshot. None for one that was being deleted.
-fn renew(
-    catalog: &mut Draft,
-    stored: Stored<Cache>,
+fn recreate_from_snapshot(
+    catalog: &mut CatalogDraft,
+    stored: StoredRecord<Cache>,
     now: UnixMillis,
 ) -> Result<Option<RecoveryPlan>, CatalogError> {
-    let Stored {
+    let StoredRecord {
         id,
         record: mut cache,
         ..
@@ -288,15 +291,15 @@ fn renew(
     }
     cache
         .orders
-        .retain(|order| matches!(order, Order::RemoveShards(_)));
+        .retain(|order| matches!(order, CacheOperation::RemoveShards(_)));
     let stays = cache.desired
-        != Desired::Deleted {
+        != DesiredState::Deleted {
             final_snapshot: None,
         };
     if stays {
         cache.restore_from = latest.map(|snapshot| snapshot.id);
         (cache.desired, cache.status, cache.status_detail) =
-            (Desired::Running, Status::Creating, None);
+            (DesiredState::Running, CacheStatus::Creating, None);
     }
     catalog.put(&id, &cache);
     Ok(stays.then_some(fate))

@@ -15,13 +15,14 @@ use libtest_mimic::{Arguments, Trial};
 
 use quorate_base::{Epoch, NodeId, RegionName, UnixMillis};
 use quorate_control::{Catalog, Lease, LeaseConfig, Txn};
-use quorate_elasticache::agent::{AgentConfig, AgentHost, Installs, run_agent};
+use quorate_elasticache::agent::{AgentConfig, AgentHost, InstalledEngines, run_agent};
 use quorate_elasticache::model::{
-    Auth, Cache, CacheKind, Coordinated, Desired, Engine, Event, Host, Member, MemberNumber,
-    MemberState, PendingChanges, Sentinel, Settings, Shard, ShardNumber, Status, Topology,
+    Cache, CacheEngine, CacheKind, CacheSettings, CacheStatus, CacheTopology, ClientAuth,
+    DesiredState, Event, HostEngineList, MemberNumber, MemberState, NodeSentinels, PendingChanges,
+    PlannedSwitchover, Shard, ShardMember, ShardNumber,
 };
 use quorate_engines::{EngineAccount, find_memcached, find_redis};
-use quorate_region::{CertificateAuthority, Identity, NodeInfo, RegionMap};
+use quorate_region::{CertificateAuthority, NodeInfo, ProcessIdentity, RegionMap};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -32,7 +33,7 @@ const NODES: [&str; 3] = ["us-east-1a-1", "us-east-1b-1", "us-east-1c-1"];
 fn main() -> ExitCode {
     let mut args = std::env::args_os().skip(1);
     if args.next().is_some_and(|arg| arg == "guard") {
-        return quorate_engines::guard::main(args);
+        return quorate_engines::supervisor::main(args);
     }
     let mut arguments = Arguments::from_args();
     // Run the tests one at a time: each starts a whole region's engines.
@@ -51,15 +52,15 @@ fn main() -> ExitCode {
     libtest_mimic::run(&arguments, trials).exit_code()
 }
 
-struct World {
+struct AgentFixture {
     folder: tempfile::TempDir,
     catalog: Catalog,
     stop: CancellationToken,
     agents: Vec<JoinHandle<()>>,
 }
 
-impl World {
-    fn start() -> World {
+impl AgentFixture {
+    fn start() -> AgentFixture {
         let folder = tempfile::tempdir_in("/tmp").unwrap();
         let open = std::fs::Permissions::from_mode(0o755);
         std::fs::set_permissions(folder.path(), open).unwrap();
@@ -74,14 +75,14 @@ impl World {
             region,
             nodes: (0..3).map(info).collect(),
         };
-        let mut world = World {
+        let mut world = AgentFixture {
             folder,
             catalog: Catalog::in_memory(),
             stop: CancellationToken::new(),
             agents: Vec::new(),
         };
         for node in &map.nodes {
-            let identity = Identity::for_node(&ca, &map, &node.id).unwrap();
+            let identity = ProcessIdentity::for_node(&ca, &map, &node.id).unwrap();
             let config = AgentConfig {
                 scrub_every: Duration::ZERO,
                 node: node.id.clone(),
@@ -100,7 +101,7 @@ impl World {
                 }),
                 identity.engine_issuer().unwrap(),
                 EngineAccount::resolve(None).unwrap(),
-                Installs {
+                InstalledEngines {
                     redis: find_redis(&[]).unwrap(),
                     memcached: find_memcached(&[]).unwrap(),
                 },
@@ -142,7 +143,7 @@ impl World {
         done.await.unwrap();
     }
 
-    async fn until(&self, what: &str, holds: impl Fn(&World) -> bool) -> Duration {
+    async fn until(&self, what: &str, holds: impl Fn(&AgentFixture) -> bool) -> Duration {
         let since = Instant::now();
         while !holds(self) {
             let now = self.cache().topology;
@@ -153,7 +154,7 @@ impl World {
     }
 }
 
-fn record(kind: CacheKind, engine: Engine, version: &str) -> Cache {
+fn record(kind: CacheKind, engine: CacheEngine, version: &str) -> Cache {
     let mut shard = Shard {
         primary: (kind != CacheKind::Memcached).then_some(MemberNumber(1)),
         epoch: Epoch(1),
@@ -161,7 +162,7 @@ fn record(kind: CacheKind, engine: Engine, version: &str) -> Cache {
         ..Shard::default()
     };
     for (number, node) in (1..).zip(NODES) {
-        let mut member = Member::requested((7100 + number).into(), None, UnixMillis::now());
+        let mut member = ShardMember::requested((7100 + number).into(), None, UnixMillis::now());
         member.node = Some(node.parse::<NodeId>().unwrap());
         shard.members.insert(MemberNumber(number), member);
     }
@@ -169,7 +170,7 @@ fn record(kind: CacheKind, engine: Engine, version: &str) -> Cache {
         kind,
         resource_id: format!("cache-{engine}"),
         created_at: UnixMillis::now(),
-        settings: Settings {
+        settings: CacheSettings {
             description: String::new(),
             engine,
             engine_version: version.to_owned(),
@@ -182,7 +183,7 @@ fn record(kind: CacheKind, engine: Engine, version: &str) -> Cache {
             multi_az: true,
             zones: Vec::new(),
             port_asked: 6379,
-            auth: Auth::None,
+            auth: ClientAuth::None,
             transit_encryption: false,
             at_rest_encryption: false,
             kms_key: None,
@@ -194,14 +195,14 @@ fn record(kind: CacheKind, engine: Engine, version: &str) -> Cache {
             maintenance_window: String::from("sun:05:00-sun:06:00"),
             auto_minor_version_upgrade: true,
             notification_topic_arn: None,
-            ..Settings::default()
+            ..CacheSettings::default()
         },
         pending: PendingChanges::default(),
         orders: Vec::new(),
-        desired: Desired::Running,
-        status: Status::Creating,
+        desired: DesiredState::Running,
+        status: CacheStatus::Creating,
         status_detail: None,
-        topology: Topology {
+        topology: CacheTopology {
             shards: BTreeMap::from([(SHARD, shard)]),
         },
         endpoint: 7000.into(),
@@ -276,13 +277,13 @@ fn replicates(at: SocketAddr) -> bool {
 }
 
 async fn a_group_fails_over_hands_over_and_goes() {
-    let world = World::start();
+    let world = AgentFixture::start();
     world.until_registered().await;
     let version = find_redis(&[]).unwrap().remove(0).version;
     world
         .put(&record(
             CacheKind::ReplicationGroup,
-            Engine::Redis,
+            CacheEngine::Redis,
             &version,
         ))
         .await;
@@ -302,7 +303,7 @@ async fn a_group_fails_over_hands_over_and_goes() {
     world.stop().await;
 }
 
-async fn a_killed_primary_is_replaced(world: &World) {
+async fn a_killed_primary_is_replaced(world: &AgentFixture) {
     world.until_guarded().await;
     kill_server(world.folder.path(), NODES[0], "cache-redis-0001-001");
     let took = world
@@ -314,9 +315,9 @@ async fn a_killed_primary_is_replaced(world: &World) {
     let shard = world.shard();
     assert_eq!(shard.epoch, Epoch(2));
     assert!(shard.elected > 0);
-    let leader = shard.primary_member().unwrap().address.unwrap();
-    assert_eq!(cli(leader, &["GET", "k"]), "v");
-    assert!(set_and_wait(leader, "w").starts_with("OK\n"));
+    let primary = shard.primary_member().unwrap().address.unwrap();
+    assert_eq!(cli(primary, &["GET", "k"]), "v");
+    assert!(set_and_wait(primary, "w").starts_with("OK\n"));
     let events = world.catalog.view().list::<Event>().unwrap();
     assert!(events.iter().any(|e| {
         e.record
@@ -328,11 +329,11 @@ async fn a_killed_primary_is_replaced(world: &World) {
         .await;
 }
 
-async fn a_hand_over_loses_nothing(world: &World) {
+async fn a_hand_over_loses_nothing(world: &AgentFixture) {
     world
         .change(|cache| {
             let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
-            shard.coordinated = Some(Coordinated {
+            shard.coordinated = Some(PlannedSwitchover {
                 to: MemberNumber(1),
                 released: std::collections::BTreeSet::new(),
                 since: UnixMillis::now(),
@@ -357,7 +358,7 @@ async fn a_hand_over_loses_nothing(world: &World) {
 
 /// Even after a clean shutdown with all writes, the Sentinels elect another primary. The restarted server must not act as a second
 /// primary.
-async fn a_primary_that_restarts_lets_another_lead(world: &World) {
+async fn a_primary_that_restarts_lets_another_lead(world: &AgentFixture) {
     world.until_guarded().await;
     world
         .change(|cache| {
@@ -373,11 +374,11 @@ async fn a_primary_that_restarts_lets_another_lead(world: &World) {
     world
         .until("the old primary follows", |w| replicates(w.address(1)))
         .await;
-    let leader = world.shard().primary_member().unwrap().address.unwrap();
-    assert_eq!(cli(leader, &["GET", "k"]), "x");
+    let primary = world.shard().primary_member().unwrap().address.unwrap();
+    assert_eq!(cli(primary, &["GET", "k"]), "x");
 }
 
-async fn members_restart_and_go(world: &World) {
+async fn members_restart_and_go(world: &AgentFixture) {
     world
         .change(|cache| {
             let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
@@ -391,7 +392,7 @@ async fn members_restart_and_go(world: &World) {
         .await;
     world
         .change(|cache| {
-            cache.desired = Desired::Deleted {
+            cache.desired = DesiredState::Deleted {
                 final_snapshot: None,
             }
         })
@@ -402,11 +403,15 @@ async fn members_restart_and_go(world: &World) {
 }
 
 async fn a_memcached_cluster_runs_and_restarts() {
-    let world = World::start();
+    let world = AgentFixture::start();
     world.until_registered().await;
     let version = find_memcached(&[]).unwrap().remove(0).version;
     world
-        .put(&record(CacheKind::Memcached, Engine::Memcached, &version))
+        .put(&record(
+            CacheKind::Memcached,
+            CacheEngine::Memcached,
+            &version,
+        ))
         .await;
     world.until("all nodes run", |w| all_run(&w.shard())).await;
     let before = world.shard().members[&MemberNumber(2)].address.unwrap();
@@ -426,14 +431,14 @@ async fn a_memcached_cluster_runs_and_restarts() {
     world.stop().await;
 }
 
-impl World {
+impl AgentFixture {
     fn address(&self, number: u16) -> SocketAddr {
         self.shard().members[&MemberNumber(number)].address.unwrap()
     }
 
     /// Waits until each Sentinel knows the two other Sentinels and both replicas. Before that, they promote nobody.
     async fn until_guarded(&self) {
-        let knows = |sentinel: &Sentinel| {
+        let knows = |sentinel: &NodeSentinels| {
             let said = cli(
                 sentinel.plain.unwrap(),
                 &[
@@ -455,7 +460,7 @@ impl World {
             field("num-slaves") == Some("2") && field("num-other-sentinels") == Some("2")
         };
         self.until("the Sentinels know each other and the replicas", |w| {
-            let sentinels = w.catalog.view().list::<Sentinel>().unwrap();
+            let sentinels = w.catalog.view().list::<NodeSentinels>().unwrap();
             sentinels.len() == NODES.len() && sentinels.iter().all(|s| knows(&s.record))
         })
         .await;
@@ -463,7 +468,7 @@ impl World {
 
     async fn until_registered(&self) {
         let since = Instant::now();
-        while self.catalog.view().list::<Host>().unwrap().len() < NODES.len() {
+        while self.catalog.view().list::<HostEngineList>().unwrap().len() < NODES.len() {
             assert!(since.elapsed() < DEADLINE, "the hosts are not registered");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }

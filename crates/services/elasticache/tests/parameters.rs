@@ -8,17 +8,17 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use quorate_elasticache::model::{Engine, EngineVersion};
+use quorate_elasticache::model::{CacheEngine, EngineVersion};
 use quorate_elasticache::offerings::{
-    Directive, Parameter, ParameterKind, effective_parameters, family_of, find_node_type,
-    parameters_of,
+    ConfigDirective, ParameterDefinition, ParameterKind, effective_parameters, family_of,
+    find_node_type, parameters_of,
 };
 use quorate_engines::find_memcached;
 
 const DEADLINE: Duration = Duration::from_secs(20);
 
 /// The boundary values of a parameter, or all its values if they are few.
-fn edges(parameter: &Parameter) -> Vec<String> {
+fn edges(parameter: &ParameterDefinition) -> Vec<String> {
     let texts = |values: &[&str]| values.iter().map(|value| (*value).to_owned()).collect();
     match parameter.kind {
         ParameterKind::YesNo => texts(&["yes", "no"]),
@@ -33,22 +33,22 @@ fn edges(parameter: &Parameter) -> Vec<String> {
     }
 }
 
-struct Memcached {
+struct MemcachedInstallation {
     version: EngineVersion,
     program: std::path::PathBuf,
 }
 
-struct Running(Child, SocketAddr);
+struct MemcachedTestProcess(Child, SocketAddr);
 
-impl Drop for Running {
+impl Drop for MemcachedTestProcess {
     fn drop(&mut self) {
         self.0.kill().unwrap();
         self.0.wait().unwrap();
     }
 }
 
-impl Memcached {
-    fn directives(&self, set: &[(&str, &str)]) -> Vec<Directive> {
+impl MemcachedInstallation {
+    fn directives(&self, set: &[(&str, &str)]) -> Vec<ConfigDirective> {
         let micro = find_node_type("cache.t3.micro").unwrap();
         let set = set
             .iter()
@@ -58,7 +58,7 @@ impl Memcached {
     }
 
     /// Starts the server, and waits until it answers.
-    fn start(&self, set: &[(&str, &str)]) -> Running {
+    fn start(&self, set: &[(&str, &str)]) -> MemcachedTestProcess {
         let at = quorate_base::reserve_loopback_port().unwrap();
         let mut command = Command::new(&self.program);
         command.args(["-l", "127.0.0.1", "-U", "0", "-u", "nobody", "-p"]);
@@ -74,7 +74,7 @@ impl Memcached {
             command.args(Some(value).filter(|value| !value.is_empty()));
         }
         let child = command.stderr(Stdio::piped()).spawn().unwrap();
-        let mut running = Running(child, at);
+        let mut running = MemcachedTestProcess(child, at);
         let since = Instant::now();
         while TcpStream::connect(at).is_err() {
             if let Some(exit) = running.0.try_wait().unwrap() {
@@ -95,11 +95,11 @@ impl Memcached {
     }
 }
 
-fn memcached() -> Memcached {
+fn memcached() -> MemcachedInstallation {
     let found = find_memcached(&[]).unwrap().remove(0);
-    Memcached {
+    MemcachedInstallation {
         version: EngineVersion {
-            engine: Engine::Memcached,
+            engine: CacheEngine::Memcached,
             version: found.version,
         },
         program: found.program,
@@ -109,7 +109,7 @@ fn memcached() -> Memcached {
 #[test]
 fn memcached_starts_with_every_value_that_is_accepted() {
     let memcached = memcached();
-    let family = family_of(Engine::Memcached, &memcached.version.version).unwrap();
+    let family = family_of(CacheEngine::Memcached, &memcached.version.version).unwrap();
     for parameter in parameters_of(&family).into_iter().filter(|p| p.modifiable) {
         for value in edges(parameter) {
             memcached.start(&[(parameter.name, &value)]);

@@ -2,8 +2,8 @@
 
 pub(crate) use quorate_cloudwatch::{AlarmState, alarm_name};
 
+use crate::fault_injector::FaultError;
 use crate::region::FisRegion;
-use crate::world::FaultError;
 
 /// The state of one of the region's alarms, as this gateway last heard it.
 pub(crate) fn alarm_state(region: &FisRegion, arn: &str) -> Result<AlarmState, FaultError> {

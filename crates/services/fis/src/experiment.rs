@@ -8,24 +8,24 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{AccountId, RegionName, UnixMillis, ZoneName};
 use quorate_control::Record;
 
+use crate::fault_injector::{Fault, FaultClaim, TargetKind};
 use crate::offerings::{self, ActionKind};
-use crate::template::Plan;
-use crate::verdict::Finding;
-use crate::world::{Fault, Hold, Kind};
+use crate::template::ExperimentDefinition;
+use crate::verdict::ObservedEffect;
 
 /// An experiment. Id in the catalog: its own, as in `EXP1a2b3c4d5e6f7a8b`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Experiment {
     pub(crate) template_id: String,
     pub(crate) account: AccountId,
-    pub(crate) plan: Plan,
+    pub(crate) plan: ExperimentDefinition,
     pub(crate) tags: TagMap,
     /// Whether the FIS experiment only resolves its targets, and injects no fault: `actionsMode` is `skip-all`.
     pub(crate) is_preview: bool,
-    pub(crate) progress: Progress,
-    pub(crate) actions: BTreeMap<String, Progress>,
+    pub(crate) progress: ExperimentProgress,
+    pub(crate) actions: BTreeMap<String, ExperimentProgress>,
     /// The resources that the FIS experiment's targets resolved to, by target name. Written before any fault begins.
-    pub(crate) resolved: BTreeMap<String, Vec<Resolved>>,
+    pub(crate) resolved: BTreeMap<String, Vec<ResolvedTarget>>,
     pub(crate) created_at: UnixMillis,
     /// The digest of the creating request, which tells a retry from a different request with the same client token.
     pub(crate) request_digest: String,
@@ -39,11 +39,11 @@ impl Record for Experiment {
 /// A heartbeat record that exists while an FIS experiment may have faults in force. Its gateway rewrites it to show that it is
 /// alive. Id: the experiment's.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Pulse {
+pub(crate) struct ExperimentHeartbeat {
     pub(crate) beats: u64,
 }
 
-impl Record for Pulse {
+impl Record for ExperimentHeartbeat {
     const TABLE: &'static str = "fis/pulse";
     const VERSION: u32 = 1;
 }
@@ -51,7 +51,7 @@ impl Record for Pulse {
 /// The status of an experiment or an action, with AWS's names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Status {
+pub(crate) enum ExperimentStatus {
     Pending,
     Initiating,
     Running,
@@ -63,29 +63,32 @@ pub(crate) enum Status {
     Skipped,
 }
 
-impl Status {
+impl ExperimentStatus {
     pub(crate) fn has_ended(self) -> bool {
         !matches!(
             self,
-            Status::Pending | Status::Initiating | Status::Running | Status::Stopping
+            ExperimentStatus::Pending
+                | ExperimentStatus::Initiating
+                | ExperimentStatus::Running
+                | ExperimentStatus::Stopping
         )
     }
 }
 
 /// The progress of an FIS experiment, or of one of its actions.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Progress {
-    pub(crate) status: Status,
+pub(crate) struct ExperimentProgress {
+    pub(crate) status: ExperimentStatus,
     pub(crate) reason: String,
     pub(crate) started_at: Option<UnixMillis>,
     pub(crate) ended_at: Option<UnixMillis>,
     /// For an FIS action: its observed effect on each resource, by ARN.
-    pub(crate) findings: BTreeMap<String, Finding>,
+    pub(crate) findings: BTreeMap<String, ObservedEffect>,
 }
 
-impl Progress {
-    pub(crate) fn new(status: Status, reason: &str) -> Progress {
-        Progress {
+impl ExperimentProgress {
+    pub(crate) fn new(status: ExperimentStatus, reason: &str) -> ExperimentProgress {
+        ExperimentProgress {
             status,
             reason: reason.to_owned(),
             started_at: None,
@@ -94,10 +97,10 @@ impl Progress {
         }
     }
 
-    pub(crate) fn go(&mut self, status: Status, reason: &str, now: UnixMillis) {
+    pub(crate) fn go(&mut self, status: ExperimentStatus, reason: &str, now: UnixMillis) {
         self.status = status;
         reason.clone_into(&mut self.reason);
-        if status == Status::Running {
+        if status == ExperimentStatus::Running {
             self.started_at.get_or_insert(now);
         }
         if status.has_ended() {
@@ -108,8 +111,8 @@ impl Progress {
 
 /// A resource that an FIS experiment's target selected for fault injection.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Resolved {
-    pub(crate) kind: Kind,
+pub(crate) struct ResolvedTarget {
+    pub(crate) kind: TargetKind,
     pub(crate) id: String,
     pub(crate) arn: String,
     /// If the resource is a cache replication group: the Availability Zone in which its nodes lose power.
@@ -120,7 +123,7 @@ pub(crate) struct Resolved {
 
 impl Experiment {
     /// The resources into which this FIS action injects its fault.
-    pub(crate) fn resources_of(&self, action: &str) -> Vec<&Resolved> {
+    pub(crate) fn resources_of(&self, action: &str) -> Vec<&ResolvedTarget> {
         let targets = self.plan.actions[action].targets.values();
         let resolved = targets.filter_map(|target| self.resolved.get(target));
         resolved.flatten().collect()
@@ -128,7 +131,12 @@ impl Experiment {
 
     /// The lasting fault that an FIS action injects into a resource. It derives from the experiment's record alone, so any gateway
     /// can undo it.
-    pub(crate) fn hold(&self, id: &str, name: &str, resource: &Resolved) -> Option<Hold> {
+    pub(crate) fn hold(
+        &self,
+        id: &str,
+        name: &str,
+        resource: &ResolvedTarget,
+    ) -> Option<FaultClaim> {
         let action = &self.plan.actions[name];
         let fault = match offerings::offer(&action.action_id)?.deed {
             ActionKind::InterruptPower => Fault::Power {
@@ -141,7 +149,7 @@ impl Experiment {
             | ActionKind::Failover
             | ActionKind::Reboot => return None,
         };
-        Some(Hold {
+        Some(FaultClaim {
             id: format!("{id}{}", digest(&format!("{name} {}", resource.arn))),
             fault,
             duration: action.duration()?,
@@ -149,11 +157,11 @@ impl Experiment {
     }
 
     /// Ends the experiment, together with its unfinished actions.
-    pub(crate) fn end(&mut self, status: Status, reason: &str, now: UnixMillis) {
+    pub(crate) fn end(&mut self, status: ExperimentStatus, reason: &str, now: UnixMillis) {
         for action in self.actions.values_mut() {
-            if action.status == Status::Pending {
+            if action.status == ExperimentStatus::Pending {
                 let why = "The experiment ended before this action started.";
-                action.go(Status::Cancelled, why, now);
+                action.go(ExperimentStatus::Cancelled, why, now);
             } else if !action.status.has_ended() {
                 action.go(status, reason, now);
             }

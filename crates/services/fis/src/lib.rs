@@ -1,7 +1,7 @@
 //! AWS FIS: experiments that break databases (`docs/design/services.md`).
 //!
 //! Owns templates, experiments and their verdicts. Must not know other services' records: it calls their APIs,
-//! and asks a [`World`] for what no API offers.
+//! and asks a [`FaultInjector`] for what no API offers.
 
 mod alarms;
 mod api;
@@ -11,11 +11,13 @@ mod offerings;
 mod region;
 mod run;
 
+mod fault_injector;
 mod targets;
 mod template;
 mod verdict;
-mod world;
 
 pub use api::FisService;
+pub use fault_injector::{
+    Fault, FaultClaim, FaultError, FaultInjector, ResourceObservation, TargetKind,
+};
 pub use region::FisRegion;
-pub use world::{Fault, FaultError, Hold, Kind, Observation, World};

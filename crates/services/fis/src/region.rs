@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use quorate_base::{AccountId, RegionName, ZoneName};
 use quorate_control::Catalog;
-use quorate_wire::frame::Refusal;
-use quorate_wire::service::Service;
+use quorate_wire::frame::ApiCallError;
+use quorate_wire::service::AwsService;
 
-use crate::world::World;
+use crate::fault_injector::FaultInjector;
 
 /// The FIS service's dependencies in one region.
 pub struct FisRegion {
@@ -18,9 +18,9 @@ pub struct FisRegion {
     /// The region's catalog.
     pub catalog: Catalog,
     /// The APIs through which FIS experiments find resources and reboot them: RDS, ElastiCache and DynamoDB.
-    pub apis: Vec<Arc<dyn Service>>,
+    pub apis: Vec<Arc<dyn AwsService>>,
     /// The interface for injecting faults into the region and observing its resources.
-    pub world: Arc<dyn World>,
+    pub world: Arc<dyn FaultInjector>,
 }
 
 impl FisRegion {
@@ -28,11 +28,11 @@ impl FisRegion {
     pub(crate) fn among<'a>(
         regions: &'a [Arc<FisRegion>],
         name: &RegionName,
-    ) -> Result<&'a Arc<FisRegion>, Refusal> {
+    ) -> Result<&'a Arc<FisRegion>, ApiCallError> {
         let found = regions.iter().find(|region| region.name == *name);
         found.ok_or_else(|| {
             let served: Vec<&str> = regions.iter().map(|r| r.name.as_str()).collect();
-            Refusal::Invalid(format!(
+            ApiCallError::Invalid(format!(
                 "This gateway does not serve the region {name}. It serves {}.",
                 served.join(", ")
             ))

@@ -4,14 +4,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::world::Observation;
+use crate::fault_injector::ResourceObservation;
 
 /// A resource has recovered once it has been healthy for this long: a node's report may be slightly stale.
 const STEADY_MS: u64 = 1_000;
 
 /// The observed effect of one FIS action's fault on one resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Finding {
+pub(crate) struct ObservedEffect {
     pub(crate) has_passed: bool,
     pub(crate) has_failed_over: bool,
     /// How long the resource accepted no writes; none if that cannot be observed.
@@ -24,9 +24,9 @@ pub(crate) struct Finding {
 /// The observations of one resource during an FIS action, accumulated over its polls. Times are milliseconds from the start of the
 /// fault.
 #[derive(Debug)]
-pub(crate) struct Watch {
-    before: Observation,
-    last: Observation,
+pub(crate) struct ResourceObservations {
+    before: ResourceObservation,
+    last: ResourceObservation,
     last_ms: u64,
     without_writes_ms: u64,
     /// The total time during which polls of the resource failed, so that its state is unknown.
@@ -36,9 +36,9 @@ pub(crate) struct Watch {
     healthy_since_ms: Option<u64>,
 }
 
-impl Watch {
-    pub(crate) fn new(before: Observation) -> Watch {
-        Watch {
+impl ResourceObservations {
+    pub(crate) fn new(before: ResourceObservation) -> ResourceObservations {
+        ResourceObservations {
             last: before.clone(),
             before,
             last_ms: 0,
@@ -51,7 +51,7 @@ impl Watch {
     }
 
     /// Records a poll's result, which is none if it failed. A result covers the time since the previous poll.
-    pub(crate) fn see(&mut self, now_ms: u64, sight: Option<Observation>) {
+    pub(crate) fn record_poll(&mut self, now_ms: u64, sight: Option<ResourceObservation>) {
         let passed_ms = now_ms.saturating_sub(self.last_ms);
         self.last_ms = now_ms;
         let Some(sight) = sight else {
@@ -87,7 +87,7 @@ impl Watch {
 
     /// The observed effect of the fault on the resource `id`. With `must_fail_over`, it counts as a failure if the writer did not
     /// change.
-    pub(crate) fn finding(&self, id: &str, must_fail_over: bool) -> Finding {
+    pub(crate) fn finding(&self, id: &str, must_fail_over: bool) -> ObservedEffect {
         let from = &self.before.writer;
         let to = &self.last.writer;
         let has_failed_over = from != to && !to.is_empty();
@@ -125,7 +125,7 @@ impl Watch {
             let blind = seconds(self.blind_ms);
             said.push(format!("It could not be seen for {blind}."));
         }
-        Finding {
+        ObservedEffect {
             has_passed: recovery_ms.is_some() && (has_failed_over || !must_fail_over),
             has_failed_over,
             without_writes_ms,
@@ -136,7 +136,7 @@ impl Watch {
 }
 
 /// The summary sentence for an FIS experiment, from its faults' observed effects.
-pub(crate) fn verdict(findings: &[&Finding]) -> String {
+pub(crate) fn verdict(findings: &[&ObservedEffect]) -> String {
     if findings.is_empty() {
         return String::from("Verdict: none. No fault was observed.");
     }
@@ -159,8 +159,8 @@ fn seconds(ms: u64) -> String {
 mod tests {
     use super::*;
 
-    fn sight(writer: &str, takes_writes: bool, copies_ready: usize) -> Option<Observation> {
-        Some(Observation {
+    fn sight(writer: &str, takes_writes: bool, copies_ready: usize) -> Option<ResourceObservation> {
+        Some(ResourceObservation {
             writer: writer.to_owned(),
             takes_writes: Some(takes_writes),
             is_settled: true,
@@ -170,11 +170,11 @@ mod tests {
         })
     }
 
-    fn watched(polls: Vec<(u64, Option<Observation>)>) -> Watch {
-        let mut watch = Watch::new(sight("a", true, 2).unwrap());
+    fn watched(polls: Vec<(u64, Option<ResourceObservation>)>) -> ResourceObservations {
+        let mut watch = ResourceObservations::new(sight("a", true, 2).unwrap());
         watch.end_fault(0);
         for (ms, sight) in polls {
-            watch.see(ms, sight);
+            watch.record_poll(ms, sight);
         }
         watch
     }

@@ -3,16 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_policy::{Kind as PolicyKind, Named, Permissions, Policy, Principal};
+use quorate_policy::{
+    CallerPermissions, NamedPolicy, Policy, PolicyDocumentKind as PolicyKind, Principal,
+};
 
 use crate::error::{IamError, Result, require};
-use crate::managed::MANAGED;
-use crate::model::{Entity, Kind};
+use crate::managed_policies::MANAGED;
+use crate::model::{EntityKind, IamEntity};
 
 /// A copy of the account's users, groups, roles and policies. A change is made on such a copy.
 #[derive(Clone, Default)]
-pub struct Account {
-    pub(crate) entities: BTreeMap<String, Arc<Entity>>,
+pub struct AccountSnapshot {
+    pub(crate) entities: BTreeMap<String, Arc<IamEntity>>,
 }
 
 pub(crate) fn check_name(name: &str, length_max: usize) -> Result<()> {
@@ -26,47 +28,47 @@ pub(crate) fn check_name(name: &str, length_max: usize) -> Result<()> {
     )
 }
 
-pub(crate) fn named(name: String, document: &str) -> Named {
+pub(crate) fn named(name: String, document: &str) -> NamedPolicy {
     (
         name,
         Arc::new(Policy::stored(document, PolicyKind::Identity)),
     )
 }
 
-impl Account {
+impl AccountSnapshot {
     /// All of the account's IAM users, groups, roles and policies, and the AWS managed policies.
-    pub(crate) fn all(&self) -> impl Iterator<Item = &Entity> {
+    pub(crate) fn all(&self) -> impl Iterator<Item = &IamEntity> {
         self.entities
             .values()
             .map(Arc::as_ref)
             .chain(MANAGED.iter())
     }
 
-    pub(crate) fn get(&self, kind: Kind, name: &str) -> Result<&Entity> {
+    pub(crate) fn get(&self, kind: EntityKind, name: &str) -> Result<&IamEntity> {
         let found = self.entities.get(&kind.key(name)).map(Arc::as_ref);
         found.ok_or_else(|| IamError::NotFound(kind.words().in_arn, name.to_owned()))
     }
 
-    pub(crate) fn by_arn(&self, kind: Kind, arn: &str) -> Result<&Entity> {
+    pub(crate) fn by_arn(&self, kind: EntityKind, arn: &str) -> Result<&IamEntity> {
         let found = self
             .all()
             .find(|it| it.kind == kind && arn.ends_with(&it.name) && it.arn() == arn);
         found.ok_or_else(|| match kind {
-            Kind::Policy => IamError::NoPolicy(arn.to_owned()),
+            EntityKind::Policy => IamError::NoPolicy(arn.to_owned()),
             _ => IamError::NotFound(kind.words().in_arn, arn.to_owned()),
         })
     }
 
-    pub(crate) fn holder_of(&self, access_key: &str) -> Option<&Entity> {
+    pub(crate) fn holder_of(&self, access_key: &str) -> Option<&IamEntity> {
         self.all().find(|user| user.keys.contains_key(access_key))
     }
 
-    pub(crate) fn insert(&mut self, entity: Entity) -> Result<()> {
+    pub(crate) fn insert(&mut self, entity: IamEntity) -> Result<()> {
         let kind = entity.kind;
         let path = &entity.path;
         check_name(
             &entity.name,
-            if matches!(kind, Kind::User | Kind::Role) {
+            if matches!(kind, EntityKind::User | EntityKind::Role) {
                 64
             } else {
                 128
@@ -87,19 +89,19 @@ impl Account {
         Ok(())
     }
 
-    pub(crate) fn put(&mut self, entity: Entity) {
+    pub(crate) fn put(&mut self, entity: IamEntity) {
         self.entities
             .insert(entity.kind.key(&entity.name), Arc::new(entity));
     }
 
-    pub(crate) fn remove(&mut self, entity: &Entity) {
+    pub(crate) fn remove(&mut self, entity: &IamEntity) {
         self.entities.remove(&entity.kind.key(&entity.name));
     }
 
     /// A managed policy's default version. One that is gone denies everything, so that its loss widens nobody's permissions.
-    pub(crate) fn managed(&self, arn: &str) -> Named {
+    pub(crate) fn managed(&self, arn: &str) -> NamedPolicy {
         let version = self
-            .by_arn(Kind::Policy, arn)
+            .by_arn(EntityKind::Policy, arn)
             .ok()
             .and_then(|policy| policy.versions.get(&policy.default_version));
         named(
@@ -108,7 +110,7 @@ impl Account {
         )
     }
 
-    pub(crate) fn permissions_of(&self, entity: &Entity) -> Permissions {
+    pub(crate) fn permissions_of(&self, entity: &IamEntity) -> CallerPermissions {
         let mut policies = Vec::new();
         for holder in self
             .all()
@@ -124,9 +126,9 @@ impl Account {
             );
             policies.extend(holder.attached.iter().map(|arn| self.managed(arn)));
         }
-        Permissions {
+        CallerPermissions {
             principal: match entity.kind {
-                Kind::Role => Principal::Role(entity.arn()),
+                EntityKind::Role => Principal::Role(entity.arn()),
                 _ => Principal::User(entity.name.clone()),
             },
             account: entity.account.clone(),

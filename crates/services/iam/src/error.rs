@@ -1,10 +1,10 @@
 //! The errors of IAM and STS.
 
 use http::StatusCode;
-use quorate_wire::frame::{Codes, Refusal};
+use quorate_wire::frame::{ApiCallError, ErrorCodeTable};
 
-use quorate_control::{CatalogError, Contested};
-use quorate_policy::Malformed;
+use quorate_control::{CatalogError, MaybeConflict};
+use quorate_policy::MalformedPolicy;
 use quorate_wire::error::{FrontDoorError, InputError, UNAVAILABLE, absent, bad};
 use quorate_wire::query::QueryError;
 
@@ -15,7 +15,7 @@ quorate_wire::error_table!(IamError {
     Query(error: QueryError) => (error.status(), error.code()), "{error}";
     Catalog(error: CatalogError) => UNAVAILABLE, "{error}";
     Invalid(why: String) => bad("ValidationError"), "{why}";
-    Malformed(why: Malformed) => bad("MalformedPolicyDocument"), "{why}";
+    Malformed(why: MalformedPolicy) => bad("MalformedPolicyDocument"), "{why}";
     NotFound(kind: &'static str, name: String) => absent("NoSuchEntity"), "The {kind} with name {name:.256} cannot be found.";
     NoPolicy(arn: String) => absent("NoSuchEntity"), "Policy {arn:.256} does not exist or is not attachable. `aws iam list-policies` shows those that Quorate has.";
     Exists(kind: &'static str, name: String) => (StatusCode::CONFLICT, "EntityAlreadyExists"), "{kind} with name {name} already exists.";
@@ -28,11 +28,11 @@ quorate_wire::error_table!(IamError {
     Expired => (StatusCode::FORBIDDEN, "ExpiredToken"), "The security token included in the request is expired";
 });
 
-pub(crate) const CODES: Codes = Codes {
+pub(crate) const CODES: ErrorCodeTable = ErrorCodeTable {
     missing: bad("MissingParameter"),
     wrong_type: bad("InvalidParameterValue"),
     not_offered: bad("ServiceNotOffered"),
-    ..Codes::with_invalid("ValidationError")
+    ..ErrorCodeTable::with_invalid("ValidationError")
 };
 
 pub(crate) fn require(holds: bool, why: &str) -> Result<()> {
@@ -53,20 +53,20 @@ impl From<CatalogError> for IamError {
     }
 }
 
-impl From<Refusal> for IamError {
-    fn from(error: Refusal) -> IamError {
+impl From<ApiCallError> for IamError {
+    fn from(error: ApiCallError) -> IamError {
         IamError::Frame(CODES.error(&error))
     }
 }
 
-impl From<IamError> for Refusal {
-    fn from(error: IamError) -> Refusal {
-        Refusal::Coded(error.into())
+impl From<IamError> for ApiCallError {
+    fn from(error: IamError) -> ApiCallError {
+        ApiCallError::Coded(error.into())
     }
 }
 
-impl From<Malformed> for IamError {
-    fn from(error: Malformed) -> IamError {
+impl From<MalformedPolicy> for IamError {
+    fn from(error: MalformedPolicy) -> IamError {
         IamError::Malformed(error)
     }
 }
@@ -88,7 +88,7 @@ impl From<IamError> for FrontDoorError {
     }
 }
 
-impl Contested for IamError {
+impl MaybeConflict for IamError {
     fn is_conflict(&self) -> bool {
         matches!(self, IamError::Catalog(error) if error.is_conflict())
     }

@@ -4,18 +4,18 @@
 
 mod account;
 mod api;
+mod authorization;
 mod directory;
 mod error;
-mod gate;
-mod managed;
+mod limited_keys;
+mod managed_policies;
 mod model;
 mod session;
-mod short_way;
 
-pub use account::Account;
+pub use account::AccountSnapshot;
 pub use api::{IamService, StsService};
-pub use directory::{AccessKey, Directory};
+pub use authorization::{AuthenticatedCaller, Authorizer, PolicyEnforcement};
+pub use directory::{AccessKey, IamDirectory};
 pub use error::IamError;
-pub use gate::{Caller, Enforcement, Gate};
+pub use limited_keys::{KeyPermissions, UserKey};
 pub use model::{AccessKeyRecord, generate_key};
-pub use short_way::{Limits, UserKey};

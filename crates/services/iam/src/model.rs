@@ -26,16 +26,16 @@ impl Record for AccessKeyRecord {
     const VERSION: u32 = 1;
 }
 
-/// The catalog record of an IAM user, group, role or policy, or a tombstone for a deleted one. Its id is [`Kind::key`]. If regions'
+/// The catalog record of an IAM user, group, role or policy, or a tombstone for a deleted one. Its id is [`EntityKind::key`]. If regions'
 /// copies conflict, the later timestamp wins.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Entry {
+pub(crate) struct EntityRecord {
     /// The time of the change, and a random number that breaks ties.
     pub(crate) stamp: (UnixMillis, u32),
-    pub(crate) entity: Option<Arc<Entity>>,
+    pub(crate) entity: Option<Arc<IamEntity>>,
 }
 
-impl Record for Entry {
+impl Record for EntityRecord {
     const TABLE: &'static str = "iam/entity";
     const VERSION: u32 = 1;
 }
@@ -43,15 +43,15 @@ impl Record for Entry {
 /// A catalog record that serializes a region's IAM changes. Every change of an IAM entity rewrites it, so two concurrent changes
 /// conflict.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Turn(pub(crate) u32);
+pub(crate) struct ChangeLockRecord(pub(crate) u32);
 
-impl Record for Turn {
+impl Record for ChangeLockRecord {
     const TABLE: &'static str = "iam/turn";
     const VERSION: u32 = 1;
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Kind {
+pub(crate) enum EntityKind {
     #[default]
     User,
     Group,
@@ -60,7 +60,7 @@ pub(crate) enum Kind {
 }
 
 /// The names that the IAM API uses for one kind of entity.
-pub(crate) struct Words {
+pub(crate) struct EntityApiNames {
     pub(crate) noun: &'static str,
     pub(crate) plural: &'static str,
     pub(crate) in_arn: &'static str,
@@ -69,13 +69,13 @@ pub(crate) struct Words {
     id_prefix: &'static str,
 }
 
-impl Kind {
-    pub(crate) fn words(self) -> Words {
+impl EntityKind {
+    pub(crate) fn words(self) -> EntityApiNames {
         let [noun, plural, in_arn, name, id, id_prefix] = match self {
-            Kind::User => ["User", "Users", "user", "UserName", "UserId", "AIDA"],
-            Kind::Group => ["Group", "Groups", "group", "GroupName", "GroupId", "AGPA"],
-            Kind::Role => ["Role", "Roles", "role", "RoleName", "RoleId", "AROA"],
-            Kind::Policy => [
+            EntityKind::User => ["User", "Users", "user", "UserName", "UserId", "AIDA"],
+            EntityKind::Group => ["Group", "Groups", "group", "GroupName", "GroupId", "AGPA"],
+            EntityKind::Role => ["Role", "Roles", "role", "RoleName", "RoleId", "AROA"],
+            EntityKind::Policy => [
                 "Policy",
                 "Policies",
                 "policy",
@@ -84,7 +84,7 @@ impl Kind {
                 "ANPA",
             ],
         };
-        Words {
+        EntityApiNames {
             noun,
             plural,
             in_arn,
@@ -103,8 +103,8 @@ impl Kind {
 /// A user, group, role or managed policy. The fields of the other kinds stay empty.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Entity {
-    pub(crate) kind: Kind,
+pub(crate) struct IamEntity {
+    pub(crate) kind: EntityKind,
     /// The owning account: twelve digits, or `aws`.
     pub(crate) account: String,
     pub(crate) name: String,
@@ -122,7 +122,7 @@ pub(crate) struct Entity {
     pub(crate) session_secret: String,
     /// The ids of the IAM groups that a user belongs to.
     pub(crate) groups: BTreeSet<String>,
-    pub(crate) keys: BTreeMap<String, Key>,
+    pub(crate) keys: BTreeMap<String, StoredUserKey>,
     /// A role's trust policy.
     pub(crate) trust: String,
     pub(crate) session_s_max: u64,
@@ -134,7 +134,7 @@ pub(crate) struct Entity {
 
 /// A user's access key.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Key {
+pub(crate) struct StoredUserKey {
     pub(crate) secret: String,
     pub(crate) is_active: bool,
     #[serde(default, skip_serializing_if = "is_zero")]
@@ -146,9 +146,9 @@ fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 
-impl Entity {
-    pub(crate) fn new(kind: Kind, account: &str, path: &str, name: &str) -> Entity {
-        Entity {
+impl IamEntity {
+    pub(crate) fn new(kind: EntityKind, account: &str, path: &str, name: &str) -> IamEntity {
+        IamEntity {
             kind,
             account: account.to_owned(),
             name: name.to_owned(),
@@ -157,7 +157,7 @@ impl Entity {
             created_at: UnixMillis::now(),
             session_secret: generate_key().1,
             session_s_max: 3_600,
-            ..Entity::default()
+            ..IamEntity::default()
         }
     }
 
@@ -185,7 +185,7 @@ impl Entity {
         let (id, secret) = generate_key();
         self.keys.insert(
             id.clone(),
-            Key {
+            StoredUserKey {
                 secret,
                 is_active: true,
                 deactivations: 0,

@@ -10,10 +10,10 @@ use sha2::Sha256;
 use subtle::ConstantTimeEq;
 
 use quorate_base::UnixMillis;
-use quorate_policy::Permissions;
+use quorate_policy::CallerPermissions;
 
-use crate::account::{Account, named};
-use crate::model::{Entity, generate_id};
+use crate::account::{AccountSnapshot, named};
+use crate::model::{IamEntity, generate_id};
 
 const PREFIX: &str = "q1.";
 pub(crate) const TOKEN_BYTES_MAX: usize = 6_144;
@@ -22,7 +22,7 @@ pub(crate) const TOKEN_BYTES_MAX: usize = 6_144;
 /// session.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Session {
+pub(crate) struct StsSession {
     pub(crate) key: String,
     /// The session's issuer: the name of the assumed role, or else the id of the access key that called `GetSessionToken`.
     pub(crate) issuer: String,
@@ -48,15 +48,15 @@ fn mac(secret: &str, purpose: &str, text: &str) -> Vec<u8> {
         .to_vec()
 }
 
-impl Session {
-    pub(crate) fn begin(issuer: &str, seconds: u64) -> Session {
+impl StsSession {
+    pub(crate) fn begin(issuer: &str, seconds: u64) -> StsSession {
         let from = UnixMillis::now();
-        Session {
+        StsSession {
             key: generate_id("ASIA", 16),
             issuer: issuer.to_owned(),
             from,
             until: UnixMillis(from.0 + seconds * 1_000),
-            ..Session::default()
+            ..StsSession::default()
         }
     }
 
@@ -75,13 +75,13 @@ impl Session {
     /// Verifies a token's signature against its issuer, and returns the session with its secret key.
     pub(crate) fn open<'a>(
         token: &str,
-        secret_of: impl FnOnce(&Session) -> Option<&'a str>,
-    ) -> Option<(Session, String)> {
+        secret_of: impl FnOnce(&StsSession) -> Option<&'a str>,
+    ) -> Option<(StsSession, String)> {
         let (claims, signature) = token
             .strip_prefix(PREFIX)
             .filter(|_| token.len() <= TOKEN_BYTES_MAX)?
             .split_once('.')?;
-        let session: Session =
+        let session: StsSession =
             serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?;
         let secret = secret_of(&session)?;
         let is_signed =
@@ -91,7 +91,11 @@ impl Session {
     }
 
     /// The permissions of this session of a user or a role, by that entity's present policies.
-    pub(crate) fn permissions(&self, account: &Account, entity: &Entity) -> Permissions {
+    pub(crate) fn permissions(
+        &self,
+        account: &AccountSnapshot,
+        entity: &IamEntity,
+    ) -> CallerPermissions {
         let mut entity = entity.clone();
         entity.tags.retain(|own, _| {
             !self

@@ -4,16 +4,16 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use quorate_base::Boxed;
-use quorate_cloudwatch::{Contributions, InsightRules};
+use quorate_base::BoxedFuture;
+use quorate_cloudwatch::{ContributorCounts, InsightRules};
 use quorate_control::{CatalogError, View};
-use quorate_dynamodb::api::{KeyCounts, Usage};
+use quorate_dynamodb::api::{ContributorKeyCounts, UsageMetrics};
 use quorate_dynamodb::model::{ContributorRule, TableRecord};
-use quorate_metrics::Recorder;
-use quorate_wire::frame::Refusal;
+use quorate_metrics::MetricRecorder;
+use quorate_wire::frame::ApiCallError;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::load::{Key, Load, Slot, Span};
+use crate::load::{DatabaseLoad, PeriodSamples, QueryTimeRange, SessionDimensions};
 use crate::region::InsightsRegion;
 
 pub(crate) const RETENTION_DAYS: u64 = 15;
@@ -33,7 +33,11 @@ pub(crate) fn resource_of(rule: &str) -> String {
 }
 
 /// Stores a gateway's hottest keys each minute, until the future is dropped.
-pub async fn store_hot_keys(usage: Arc<Usage>, region: InsightsRegion, recorder: Recorder) {
+pub async fn store_hot_keys(
+    usage: Arc<UsageMetrics>,
+    region: InsightsRegion,
+    recorder: MetricRecorder,
+) {
     let gateway = format!("{:x}", rand::random::<u64>());
     loop {
         let (at_s, rest) = recorder.period();
@@ -53,20 +57,20 @@ pub async fn store_hot_keys(usage: Arc<Usage>, region: InsightsRegion, recorder:
     }
 }
 
-fn minute(gateway: &str, at_s: u64, counts: KeyCounts) -> Load {
+fn minute(gateway: &str, at_s: u64, counts: ContributorKeyCounts) -> DatabaseLoad {
     let total = counts.total;
     let mut top = counts.top(STORED_KEYS_MAX);
     top.push((
         Vec::new(),
         total - top.iter().map(|(_, count)| count).sum::<u64>(),
     ));
-    let mut load = Load::default();
-    let mut slot = Slot::default();
+    let mut load = DatabaseLoad::default();
+    let mut slot = PeriodSamples::default();
     for (item_key, count) in top {
-        let key = Key {
+        let key = SessionDimensions {
             item_key,
             host: gateway.to_owned(),
-            ..Key::default()
+            ..SessionDimensions::default()
         };
         slot.counts.insert(key.id(), count);
         load.keys.insert(key.id(), key);
@@ -81,7 +85,7 @@ impl InsightRules for InsightsRegion {
         name: &'a str,
         seconds: Range<u64>,
         period_s: u64,
-    ) -> Boxed<'a, Result<Option<Contributions>, Refusal>> {
+    ) -> BoxedFuture<'a, Result<Option<ContributorCounts>, ApiCallError>> {
         Box::pin(async move {
             let Some(rule) = rules(self.catalog.current_view().await?)?
                 .into_iter()
@@ -90,11 +94,11 @@ impl InsightRules for InsightsRegion {
                 return Ok(None);
             };
             let load = self
-                .read(&resource_of(name), Span { seconds, period_s })
+                .read(&resource_of(name), QueryTimeRange { seconds, period_s })
                 .await?;
-            let mut found = Contributions {
+            let mut found = ContributorCounts {
                 key_labels: vec!["PartitionKey"],
-                ..Contributions::default()
+                ..ContributorCounts::default()
             };
             found
                 .key_labels

@@ -4,20 +4,20 @@
 
 mod api;
 mod contributors;
-mod copy;
-mod findings;
+mod history_replica;
 mod load;
+mod overview;
 mod query;
 mod region;
 mod sampler;
 mod sessions;
-mod statement;
+mod statement_redaction;
 mod store;
 
 pub use api::{InsightsService, SessionsService};
 pub use contributors::store_hot_keys;
-pub use copy::HistoryCopy;
-pub use findings::Overview;
+pub use history_replica::HistoryReplica;
+pub use overview::LoadOverview;
 pub use region::InsightsRegion;
 pub use sampler::sample_sessions;
 pub use sessions::route_sessions;

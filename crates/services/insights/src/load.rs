@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The Performance Insights dimensions of one sampled database session, such as its wait event and its user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Key {
+pub(crate) struct SessionDimensions {
     pub(crate) wait: String,
     /// The id of the text of the session's SQL statement.
     pub(crate) statement: u64,
@@ -21,7 +21,7 @@ pub(crate) struct Key {
     pub(crate) item_key: Vec<String>,
 }
 
-impl Key {
+impl SessionDimensions {
     pub(crate) fn id(&self) -> u64 {
         xxh3_64(&postcard::to_vec(self).expect("it is plain data"))
     }
@@ -29,7 +29,7 @@ impl Key {
 
 /// The session samples of one second, or of one period of a query.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Slot {
+pub(crate) struct PeriodSamples {
     pub(crate) samples: u64,
     /// The fewest and the most active sessions in any one sample of this period; none for a single second.
     pub(crate) extremes: Option<[u64; 2]>,
@@ -38,21 +38,21 @@ pub(crate) struct Slot {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Load {
+pub(crate) struct DatabaseLoad {
     /// The session counts of each time slot, keyed by the slot's first second.
-    pub(crate) slots: BTreeMap<u64, Slot>,
-    pub(crate) keys: BTreeMap<u64, Key>,
+    pub(crate) slots: BTreeMap<u64, PeriodSamples>,
+    pub(crate) keys: BTreeMap<u64, SessionDimensions>,
     pub(crate) texts: BTreeMap<u64, String>,
 }
 
 /// The time range and period length of a query. Periods are counted from the range's start.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Span {
+pub(crate) struct QueryTimeRange {
     pub(crate) seconds: Range<u64>,
     pub(crate) period_s: u64,
 }
 
-impl Slot {
+impl PeriodSamples {
     fn widen(&mut self, [least, most]: [u64; 2]) {
         self.extremes = Some(self.extremes.map_or([least, most], |[low, high]| {
             [low.min(least), high.max(most)]
@@ -60,10 +60,10 @@ impl Slot {
     }
 }
 
-impl Span {
+impl QueryTimeRange {
     /// A span that covers the whole range as a single period.
-    pub(crate) fn whole(seconds: Range<u64>) -> Span {
-        Span {
+    pub(crate) fn whole(seconds: Range<u64>) -> QueryTimeRange {
+        QueryTimeRange {
             period_s: seconds.end - seconds.start,
             seconds,
         }
@@ -73,15 +73,15 @@ impl Span {
 /// The most characters of a statement in lists. As at AWS, only `GetDimensionKeyDetails` returns more.
 const LISTED_CHARS_MAX: usize = 500;
 
-impl Load {
+impl DatabaseLoad {
     pub(crate) fn add_sample(
         &mut self,
         at_s: u64,
-        sessions: impl IntoIterator<Item = (Key, String)>,
+        sessions: impl IntoIterator<Item = (SessionDimensions, String)>,
     ) {
-        let mut slot = Slot {
+        let mut slot = PeriodSamples {
             samples: 1,
-            ..Slot::default()
+            ..PeriodSamples::default()
         };
         for (key, text) in sessions {
             let id = key.id();
@@ -93,7 +93,7 @@ impl Load {
     }
 
     /// Merges in another zone's copy of the same session samples. The higher count wins, so merging is commutative and idempotent.
-    pub(crate) fn merge(&mut self, other: Load) {
+    pub(crate) fn merge(&mut self, other: DatabaseLoad) {
         for (at_s, slot) in other.slots {
             let own = self.slots.entry(at_s).or_default();
             own.samples = own.samples.max(slot.samples);
@@ -108,7 +108,7 @@ impl Load {
     }
 
     /// Aggregates the per-second samples of `stored` into this load's periods.
-    pub(crate) fn add_periods(&mut self, stored: &Load, span: &Span) {
+    pub(crate) fn add_periods(&mut self, stored: &DatabaseLoad, span: &QueryTimeRange) {
         for (at_s, slot) in stored.slots.range(span.seconds.clone()) {
             let period = self
                 .slots

@@ -2,32 +2,35 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_wire::frame::Refusal;
+use quorate_wire::frame::ApiCallError;
 
-use crate::load::{Key, Load, Slot};
+use crate::load::{DatabaseLoad, PeriodSamples, SessionDimensions};
 
-pub(crate) struct Dimension {
+pub(crate) struct LoadDimension {
     pub(crate) name: &'static str,
-    value: fn(&Load, &Key) -> String,
+    value: fn(&DatabaseLoad, &SessionDimensions) -> String,
 }
 
-const fn dimension(name: &'static str, value: fn(&Load, &Key) -> String) -> Dimension {
-    Dimension { name, value }
+const fn dimension(
+    name: &'static str,
+    value: fn(&DatabaseLoad, &SessionDimensions) -> String,
+) -> LoadDimension {
+    LoadDimension { name, value }
 }
 
-fn statement_id(_: &Load, key: &Key) -> String {
+fn statement_id(_: &DatabaseLoad, key: &SessionDimensions) -> String {
     format!("{:016X}", key.statement)
 }
 
-fn statement(load: &Load, key: &Key) -> String {
+fn statement(load: &DatabaseLoad, key: &SessionDimensions) -> String {
     load.texts[&key.statement].clone()
 }
 
-fn wait_type(_: &Load, key: &Key) -> String {
+fn wait_type(_: &DatabaseLoad, key: &SessionDimensions) -> String {
     key.wait.split(':').next().unwrap_or_default().to_owned()
 }
 
-pub(crate) static DIMENSIONS: [Dimension; 18] = [
+pub(crate) static DIMENSIONS: [LoadDimension; 18] = [
     dimension("db.name", |_, key| key.database.clone()),
     dimension("db.application.name", |_, key| key.application.clone()),
     dimension("db.host.id", |_, key| key.host.clone()),
@@ -48,10 +51,10 @@ pub(crate) static DIMENSIONS: [Dimension; 18] = [
     dimension("db.wait_state.name", wait_type),
 ];
 
-impl Dimension {
-    pub(crate) fn find(name: &str) -> Result<&'static Dimension, Refusal> {
+impl LoadDimension {
+    pub(crate) fn find(name: &str) -> Result<&'static LoadDimension, ApiCallError> {
         DIMENSIONS.iter().find(|it| it.name == name).ok_or_else(|| {
-            Refusal::Invalid(format!(
+            ApiCallError::Invalid(format!(
                 "The dimension {name:.100} is not offered: see ListAvailableResourceDimensions."
             ))
         })
@@ -70,32 +73,37 @@ impl Dimension {
 
 /// A group of session dimension combinations (keys) that agree on some dimensions.
 #[derive(Default)]
-pub(crate) struct Group {
+pub(crate) struct LoadGroup {
     pub(crate) values: BTreeMap<&'static str, String>,
     pub(crate) keys: BTreeSet<u64>,
 }
 
-impl Group {
+impl LoadGroup {
     /// The session dimension combinations (keys) that match a filter.
-    pub(crate) fn filtered(load: &Load, filter: &[(&Dimension, String)]) -> Group {
+    pub(crate) fn filtered(load: &DatabaseLoad, filter: &[(&LoadDimension, String)]) -> LoadGroup {
         let passes = |key| {
             filter
                 .iter()
                 .all(|(dimension, wanted)| (dimension.value)(load, key) == *wanted)
         };
-        Group {
+        LoadGroup {
             keys: load
                 .keys
                 .iter()
                 .filter(|(_, key)| passes(key))
                 .map(|(id, _)| *id)
                 .collect(),
-            ..Group::default()
+            ..LoadGroup::default()
         }
     }
 
     /// Splits this group by the dimensions `by`, and returns the subgroups with the most load, highest first.
-    pub(crate) fn top(&self, load: &Load, by: &[&'static Dimension], limit: usize) -> Vec<Group> {
+    pub(crate) fn top(
+        &self,
+        load: &DatabaseLoad,
+        by: &[&'static LoadDimension],
+        limit: usize,
+    ) -> Vec<LoadGroup> {
         let mut totals = BTreeMap::<u64, u64>::new();
         for (id, count) in load
             .slots
@@ -119,7 +127,7 @@ impl Group {
         let mut parts = Vec::from_iter(
             parts
                 .into_iter()
-                .map(|(values, keys)| Group { values, keys }),
+                .map(|(values, keys)| LoadGroup { values, keys }),
         );
         parts.sort_by_cached_key(|part| {
             std::cmp::Reverse(part.keys.iter().map(|id| totals[id]).sum::<u64>())
@@ -128,14 +136,14 @@ impl Group {
         parts
     }
 
-    pub(crate) fn within(&self, other: &Group) -> Group {
-        Group {
+    pub(crate) fn within(&self, other: &LoadGroup) -> LoadGroup {
+        LoadGroup {
             keys: &self.keys & &other.keys,
-            ..Group::default()
+            ..LoadGroup::default()
         }
     }
 
-    pub(crate) fn sum(&self, slot: &Slot) -> f64 {
+    pub(crate) fn sum(&self, slot: &PeriodSamples) -> f64 {
         slot.counts
             .iter()
             .filter(|(id, _)| self.keys.contains(id))
@@ -144,7 +152,7 @@ impl Group {
     }
 
     /// Average active sessions, over the seconds that have a sample.
-    pub(crate) fn average(&self, load: &Load) -> f64 {
+    pub(crate) fn average(&self, load: &DatabaseLoad) -> f64 {
         load.slots.values().map(|slot| self.sum(slot)).sum::<f64>() / load.samples().max(1) as f64
     }
 }

@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use quorate_base::RegionName;
 use quorate_control::Catalog;
-use quorate_rds::monitored::Monitored;
+use quorate_rds::monitored_instances::MonitoredInstance;
 use quorate_region::NodeInfo;
-use quorate_region::transport::Caller;
-use quorate_wire::frame::Refusal;
+use quorate_region::transport::RpcClient;
+use quorate_wire::frame::ApiCallError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 
-use crate::load::{Load, Span};
+use crate::load::{DatabaseLoad, QueryTimeRange};
 
 pub(crate) const WRITE: &str = "insights.write";
 pub(crate) const READ: &str = "insights.read";
@@ -28,32 +28,39 @@ pub struct InsightsRegion {
     pub name: RegionName,
     pub catalog: Catalog,
     pub voters: Vec<NodeInfo>,
-    pub caller: Arc<Caller>,
+    pub caller: Arc<RpcClient>,
 }
 
 impl InsightsRegion {
     /// The DB instance with this identifier or resource id, if it has Performance Insights.
-    pub async fn instance(&self, id: &str) -> Result<Monitored, Refusal> {
-        let mut all = Monitored::all(self.catalog.current_view().await?)?.into_iter();
+    pub async fn instance(&self, id: &str) -> Result<MonitoredInstance, ApiCallError> {
+        let mut all = MonitoredInstance::all(self.catalog.current_view().await?)?.into_iter();
         all.find(|it| it.insights_days.is_some() && (it.resource_id == id || it.name == id))
             .ok_or_else(|| {
-                Refusal::NotFound(format!(
+                ApiCallError::NotFound(format!(
                     "{id:.100} is no DB instance with Performance Insights enabled."
                 ))
             })
     }
 
-    pub(crate) async fn store(self, resource: String, load: Load) {
+    pub(crate) async fn store(self, resource: String, load: DatabaseLoad) {
         if let Err(error) = self.ask::<_, ()>(WRITE, &resource, load).await {
             tracing::debug!(resource, %error, "samples are in one zone at most, until the zones compare");
         }
     }
 
-    pub(crate) async fn read(&self, resource: &str, span: Span) -> Result<Load, Refusal> {
-        let mut all = Load::default();
-        for answer in self.ask::<_, Option<Load>>(READ, resource, span).await? {
+    pub(crate) async fn read(
+        &self,
+        resource: &str,
+        span: QueryTimeRange,
+    ) -> Result<DatabaseLoad, ApiCallError> {
+        let mut all = DatabaseLoad::default();
+        for answer in self
+            .ask::<_, Option<DatabaseLoad>>(READ, resource, span)
+            .await?
+        {
             all.merge(answer.ok_or_else(|| {
-                Refusal::Invalid(String::from(
+                ApiCallError::Invalid(String::from(
                     "That time has too many different sessions or keys. Ask for a shorter one.",
                 ))
             })?);
@@ -61,7 +68,11 @@ impl InsightsRegion {
         Ok(all)
     }
 
-    pub(crate) async fn text(&self, resource: &str, id: u64) -> Result<Option<String>, Refusal> {
+    pub(crate) async fn text(
+        &self,
+        resource: &str,
+        id: u64,
+    ) -> Result<Option<String>, ApiCallError> {
         Ok(self
             .ask::<_, Option<String>>(TEXT, resource, id)
             .await?
@@ -76,7 +87,7 @@ impl InsightsRegion {
         method: &'static str,
         resource: &str,
         question: Q,
-    ) -> Result<Vec<A>, Refusal> {
+    ) -> Result<Vec<A>, ApiCallError> {
         let question = Arc::new((resource.to_owned(), question));
         let mut calls = JoinSet::from_iter(self.voters.iter().cloned().map(|voter| {
             let caller = self.caller.clone();
@@ -100,7 +111,7 @@ impl InsightsRegion {
                 return Ok(answers);
             }
         }
-        Err(Refusal::Unavailable(format!(
+        Err(ApiCallError::Unavailable(format!(
             "The history of Performance Insights is unavailable: {why}"
         )))
     }

@@ -6,18 +6,18 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::key_of;
-use quorate_engines::{SessionMonitor, Wait};
-use quorate_metrics::{Subject, Summary};
+use quorate_engines::{SessionMonitor, SessionWaitEvent};
+use quorate_metrics::{MetricSubject, SampleSummary};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::Instance;
-use quorate_rds::monitored::Monitored;
+use quorate_rds::monitored_instances::MonitoredInstance;
 use quorate_rds_agent::AgentHost;
 use tokio::task::JoinSet;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::load::{Key, Load};
+use crate::load::{DatabaseLoad, SessionDimensions};
 use crate::region::InsightsRegion;
-use crate::sessions::{CPU, Session, connect};
+use crate::sessions::{CPU, RedactedSession, connect};
 use crate::store::HOUR_S;
 
 /// The seconds of session samples in one batch, which a node loses if it dies. It divides an hour, so that a batch belongs to one
@@ -30,14 +30,14 @@ const KEYS_MAX: usize = 4_000;
 pub async fn sample_sessions(host: Arc<AgentHost>, region: InsightsRegion) {
     let view = host.catalog.view();
     let mut changes = view.watch(&[key_of::<Instance>(""), key_of::<Cluster>("")]);
-    let mut tasks: Vec<(Monitored, JoinSet<()>)> = Vec::new();
+    let mut tasks: Vec<(MonitoredInstance, JoinSet<()>)> = Vec::new();
     loop {
-        match Monitored::all(view) {
+        match MonitoredInstance::all(view) {
             Ok(mut due) => {
                 due.retain(|it| {
                     it.insights_days.is_some() && it.node.as_ref() == Some(&host.config.node)
                 });
-                let is_same = |a: &Monitored, b: &Monitored| {
+                let is_same = |a: &MonitoredInstance, b: &MonitoredInstance| {
                     a.resource_id == b.resource_id && a.name == b.name
                 };
                 tasks.retain(|(running, _)| due.iter().any(|it| is_same(it, running)));
@@ -57,9 +57,9 @@ pub async fn sample_sessions(host: Arc<AgentHost>, region: InsightsRegion) {
     }
 }
 
-async fn sample(host: Arc<AgentHost>, region: InsightsRegion, instance: Monitored) {
+async fn sample(host: Arc<AgentHost>, region: InsightsRegion, instance: MonitoredInstance) {
     let mut monitor = None;
-    let mut batch = Load::default();
+    let mut batch = DatabaseLoad::default();
     let mut keys = BTreeSet::new();
     let mut last_s = 0;
     loop {
@@ -92,9 +92,9 @@ async fn sample(host: Arc<AgentHost>, region: InsightsRegion, instance: Monitore
 
 async fn active(
     host: &AgentHost,
-    instance: &Monitored,
+    instance: &MonitoredInstance,
     kept: &mut Option<Box<dyn SessionMonitor>>,
-) -> Result<Vec<Session>, String> {
+) -> Result<Vec<RedactedSession>, String> {
     let monitor = match kept.take() {
         Some(monitor) => monitor,
         None => connect(host, instance).await?,
@@ -106,13 +106,13 @@ async fn active(
     *kept = Some(monitor);
     Ok(sessions
         .into_iter()
-        .filter(|it| it.wait != Wait::Idle)
-        .map(|it| Session::of(it, instance))
+        .filter(|it| it.wait != SessionWaitEvent::Idle)
+        .map(|it| RedactedSession::of(it, instance))
         .collect())
 }
 
-fn keyed(session: Session, known: &mut BTreeSet<u64>) -> (Key, String) {
-    let key = Key {
+fn keyed(session: RedactedSession, known: &mut BTreeSet<u64>) -> (SessionDimensions, String) {
+    let key = SessionDimensions {
         wait: session.wait,
         statement: xxh3_64(session.statement.as_bytes()),
         user: session.user,
@@ -125,9 +125,9 @@ fn keyed(session: Session, known: &mut BTreeSet<u64>) -> (Key, String) {
     let id = key.id();
     if known.len() >= KEYS_MAX && !known.contains(&id) {
         return (
-            Key {
+            SessionDimensions {
                 wait: key.wait,
-                ..Key::default()
+                ..SessionDimensions::default()
             },
             String::from("(other statements)"),
         );
@@ -136,8 +136,8 @@ fn keyed(session: Session, known: &mut BTreeSet<u64>) -> (Key, String) {
     (key, session.statement)
 }
 
-fn report(host: &AgentHost, instance: &Monitored, batch: &Load, at_s: u64) {
-    let subject = Subject::new("AWS/RDS").with("DBInstanceIdentifier", &instance.name);
+fn report(host: &AgentHost, instance: &MonitoredInstance, batch: &DatabaseLoad, at_s: u64) {
+    let subject = MetricSubject::new("AWS/RDS").with("DBInstanceIdentifier", &instance.name);
     for slot in batch.slots.values() {
         let all: u64 = slot.counts.values().sum();
         let running: u64 = slot
@@ -155,7 +155,7 @@ fn report(host: &AgentHost, instance: &Monitored, batch: &Load, at_s: u64) {
                 subject.metric(name),
                 "None",
                 at_s - at_s % host.recorder.minute_s(),
-                &Summary::of(count as f64, 1.0),
+                &SampleSummary::of(count as f64, 1.0),
             );
         }
     }
@@ -168,14 +168,14 @@ mod tests {
     #[test]
     fn endless_new_statements_are_counted_within_the_bound() {
         let mut known = BTreeSet::new();
-        let mut load = Load::default();
+        let mut load = DatabaseLoad::default();
         load.add_sample(
             0,
             (0..2 * KEYS_MAX).map(|n| {
                 keyed(
-                    Session {
+                    RedactedSession {
                         statement: format!("TABLE t{n}"),
-                        ..Session::default()
+                        ..RedactedSession::default()
                     },
                     &mut known,
                 )

@@ -4,17 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_control::NodeRecord;
-use quorate_engines::{SessionMonitor, UserSession, Wait};
-use quorate_rds::monitored::Monitored;
+use quorate_engines::{SessionMonitor, SessionWaitEvent, UserSession};
+use quorate_rds::monitored_instances::MonitoredInstance;
 use quorate_rds_agent::AgentHost;
-use quorate_region::transport::Router;
+use quorate_region::transport::RpcRouter;
 use quorate_sql_lexer::Dialect;
-use quorate_wire::frame::Refusal;
+use quorate_wire::frame::ApiCallError;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::region::InsightsRegion;
-use crate::statement::without_literals;
+use crate::statement_redaction::without_literals;
 
 const LIST: &str = "insights.sessions";
 const END: &str = "insights.end-session";
@@ -31,7 +31,7 @@ pub(crate) const BACKUP: &str = "Archive:Backup";
 /// A `UserSession` without its statement's literals, so that it can be sent to other nodes.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub struct Session {
+pub struct RedactedSession {
     pub id: u64,
     pub user: String,
     pub host: String,
@@ -44,22 +44,22 @@ pub struct Session {
     pub blocked_by: Vec<u64>,
 }
 
-impl Session {
-    pub(crate) fn of(session: UserSession, instance: &Monitored) -> Session {
+impl RedactedSession {
+    pub(crate) fn of(session: UserSession, instance: &MonitoredInstance) -> RedactedSession {
         let dialect = if instance.program.traits().greets_first {
             Dialect::Mysql
         } else {
             Dialect::Postgres
         };
         let wait = match &session.wait {
-            Wait::Cpu => CPU,
-            Wait::Idle => IDLE,
-            Wait::Standby => STANDBY,
-            Wait::Backup => BACKUP,
-            Wait::LogSync(_) if instance.is_aurora => QUORUM,
-            Wait::LogSync(name) | Wait::Other(name) => name,
+            SessionWaitEvent::Cpu => CPU,
+            SessionWaitEvent::Idle => IDLE,
+            SessionWaitEvent::Standby => STANDBY,
+            SessionWaitEvent::Backup => BACKUP,
+            SessionWaitEvent::LogSync(_) if instance.is_aurora => QUORUM,
+            SessionWaitEvent::LogSync(name) | SessionWaitEvent::Other(name) => name,
         };
-        Session {
+        RedactedSession {
             id: session.id,
             statement: without_literals(&session.statement, dialect),
             wait: wait.to_owned(),
@@ -76,7 +76,7 @@ impl Session {
 
 pub(crate) async fn connect(
     host: &AgentHost,
-    instance: &Monitored,
+    instance: &MonitoredInstance,
 ) -> Result<Box<dyn SessionMonitor>, String> {
     host.server_of(&instance.server)
         .ok_or("its engine is not running")?
@@ -85,15 +85,15 @@ pub(crate) async fn connect(
         .map_err(|error| error.to_string())
 }
 
-fn find(host: &AgentHost, resource: &str) -> Result<Monitored, String> {
-    let all = Monitored::all(host.catalog.view()).map_err(|error| error.to_string())?;
+fn find(host: &AgentHost, resource: &str) -> Result<MonitoredInstance, String> {
+    let all = MonitoredInstance::all(host.catalog.view()).map_err(|error| error.to_string())?;
     all.into_iter()
         .find(|it| it.resource_id == resource)
         .ok_or_else(|| String::from("it is not on this node"))
 }
 
 /// Registers the RPC handlers for the sessions of this node's engines.
-pub fn route_sessions(host: &Arc<AgentHost>, router: &mut Router) {
+pub fn route_sessions(host: &Arc<AgentHost>, router: &mut RpcRouter) {
     let own = host.clone();
     router.on(LIST, move |_, (resource, ()): (String, ())| {
         let host = own.clone();
@@ -109,7 +109,7 @@ pub fn route_sessions(host: &Arc<AgentHost>, router: &mut Router) {
                 sessions
                     .into_iter()
                     .take(LISTED_MAX)
-                    .map(|it| Session::of(it, &instance)),
+                    .map(|it| RedactedSession::of(it, &instance)),
             ))
         }
     });
@@ -129,12 +129,12 @@ pub fn route_sessions(host: &Arc<AgentHost>, router: &mut Router) {
 impl InsightsRegion {
     async fn ask_node<A: DeserializeOwned>(
         &self,
-        instance: &Monitored,
+        instance: &MonitoredInstance,
         method: &'static str,
         question: impl Serialize,
-    ) -> Result<A, Refusal> {
+    ) -> Result<A, ApiCallError> {
         let away = |why: String| {
-            Refusal::Unavailable(format!(
+            ApiCallError::Unavailable(format!(
                 "The sessions of {} cannot be reached: {why}.",
                 instance.name
             ))
@@ -162,17 +162,20 @@ impl InsightsRegion {
             .map_err(|error| away(error.to_string()))
     }
 
-    pub(crate) async fn sessions(&self, instance: &Monitored) -> Result<Vec<Session>, Refusal> {
+    pub(crate) async fn sessions(
+        &self,
+        instance: &MonitoredInstance,
+    ) -> Result<Vec<RedactedSession>, ApiCallError> {
         self.ask_node(instance, LIST, ()).await
     }
 
     /// Ends a user's session. `seen_on` is the node that listed it: after a failover, its id may be another session's.
     pub async fn end_session(
         &self,
-        instance: &Monitored,
+        instance: &MonitoredInstance,
         id: u64,
         seen_on: Option<&str>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiCallError> {
         let is_same_node = seen_on.is_none_or(|seen| {
             instance
                 .node
@@ -182,7 +185,7 @@ impl InsightsRegion {
         if is_same_node && self.ask_node(instance, END, id).await? {
             return Ok(());
         }
-        Err(Refusal::Invalid(format!(
+        Err(ApiCallError::Invalid(format!(
             "{} has no user's session {id}.",
             instance.name
         )))

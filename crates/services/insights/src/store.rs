@@ -1,5 +1,5 @@
 //! The Performance Insights history on one catalog voter's disk. Each file, `RESOURCE/HOUR-DIGEST.v1`, is a compressed and
-//! encrypted `Load`. Every method blocks.
+//! encrypted `DatabaseLoad`. Every method blocks.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,7 +9,7 @@ use std::sync::RwLock;
 
 use quorate_cipher::Cipher;
 
-use crate::load::{Load, Span};
+use crate::load::{DatabaseLoad, QueryTimeRange};
 
 pub(crate) const HOUR_S: u64 = 3_600;
 /// A later format gets another file extension, so that this release leaves its files alone.
@@ -22,9 +22,9 @@ const KEYS_MAX: usize = 20_000;
 const COUNTS_MAX: usize = 400_000;
 
 /// For each hour, the paths of its Performance Insights files, with their digests.
-type Hours = BTreeMap<u64, Vec<(PathBuf, u64)>>;
+type FilesByHour = BTreeMap<u64, Vec<(PathBuf, u64)>>;
 
-pub(crate) struct Store {
+pub(crate) struct HistoryStore {
     folder: PathBuf,
     cipher: Cipher,
     /// The lock on the Performance Insights files. It is held for writing while files are removed.
@@ -40,9 +40,9 @@ fn names(folder: &Path) -> io::Result<Vec<String>> {
     }
 }
 
-impl Store {
-    pub(crate) fn new(folder: PathBuf, cipher: Cipher) -> Store {
-        Store {
+impl HistoryStore {
+    pub(crate) fn new(folder: PathBuf, cipher: Cipher) -> HistoryStore {
+        HistoryStore {
             folder,
             cipher,
             files: RwLock::default(),
@@ -59,9 +59,9 @@ impl Store {
             .ok_or_else(|| io::Error::other("that is no resource id"))
     }
 
-    fn hours(&self, resource: &str) -> io::Result<Hours> {
+    fn hours(&self, resource: &str) -> io::Result<FilesByHour> {
         let folder = self.folder_of(resource)?;
-        let mut hours = Hours::new();
+        let mut hours = FilesByHour::new();
         for name in names(&folder)? {
             if let Some((hour, digest)) = name
                 .strip_suffix(ENDING)
@@ -79,7 +79,7 @@ impl Store {
 
     /// Stores one hour's session samples, without fsync. Two other zones have them too, and databases' commits must not wait behind
     /// them.
-    pub(crate) fn write(&self, resource: &str, load: &Load) -> io::Result<Option<PathBuf>> {
+    pub(crate) fn write(&self, resource: &str, load: &DatabaseLoad) -> io::Result<Option<PathBuf>> {
         let Some(at_s) = load.slots.keys().next() else {
             return Ok(None);
         };
@@ -93,8 +93,8 @@ impl Store {
         Ok(Some(path))
     }
 
-    fn load(&self, files: &[(PathBuf, u64)]) -> io::Result<Load> {
-        let mut all = Load::default();
+    fn load(&self, files: &[(PathBuf, u64)]) -> io::Result<DatabaseLoad> {
+        let mut all = DatabaseLoad::default();
         for (path, _) in files {
             match self.cipher.decrypt(CONTEXT, &fs::read(path)?) {
                 Ok(packed) => all.merge(
@@ -111,9 +111,13 @@ impl Store {
     }
 
     /// Reads a resource's load over a time span; none if the result would be too large.
-    pub(crate) fn read(&self, resource: &str, span: &Span) -> io::Result<Option<Load>> {
+    pub(crate) fn read(
+        &self,
+        resource: &str,
+        span: &QueryTimeRange,
+    ) -> io::Result<Option<DatabaseLoad>> {
         let _reading = self.files.read().expect("no holder panics");
-        let mut periods = Load::default();
+        let mut periods = DatabaseLoad::default();
         for (_, files) in self
             .hours(resource)?
             .range(span.seconds.start / HOUR_S..=span.seconds.end / HOUR_S)
@@ -146,7 +150,7 @@ impl Store {
             .transpose()
     }
 
-    pub(crate) fn hour(&self, resource: &str, hour: u64) -> io::Result<Load> {
+    pub(crate) fn hour(&self, resource: &str, hour: u64) -> io::Result<DatabaseLoad> {
         let _reading = self.files.read().expect("no holder panics");
         self.load(&self.hours(resource)?.remove(&hour).unwrap_or_default())
     }
@@ -221,16 +225,16 @@ impl Store {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::Key;
+    use crate::load::SessionDimensions;
 
-    fn second(at_s: u64) -> Load {
-        let mut load = Load::default();
+    fn second(at_s: u64) -> DatabaseLoad {
+        let mut load = DatabaseLoad::default();
         load.add_sample(
             at_s,
             [(
-                Key {
+                SessionDimensions {
                     statement: 7,
-                    ..Key::default()
+                    ..SessionDimensions::default()
                 },
                 String::from("x"),
             )],
@@ -240,7 +244,7 @@ mod tests {
 
     #[test]
     fn format_1_is_read() {
-        let load: Load = postcard::from_bytes(&[
+        let load: DatabaseLoad = postcard::from_bytes(&[
             1, 5, 1, 0, 1, 9, 2, 1, 9, 1, b'w', 7, 1, b'u', 1, b'h', 1, b'd', 1, b'a', 1, b's', 1,
             1, b'k', 1, 7, 1, b'x',
         ])
@@ -248,7 +252,7 @@ mod tests {
         assert_eq!(load.slots[&5].counts[&9], 2);
         assert_eq!(
             load.keys[&9],
-            Key {
+            SessionDimensions {
                 wait: "w".into(),
                 statement: 7,
                 user: "u".into(),
@@ -265,10 +269,10 @@ mod tests {
     #[test]
     fn repeated_damaged_old_and_excess_samples_do_not_count() {
         let folder = tempfile::tempdir().unwrap();
-        let store = Store::new(folder.path().to_owned(), Cipher::ephemeral());
+        let store = HistoryStore::new(folder.path().to_owned(), Cipher::ephemeral());
         let samples = || {
             store
-                .read("db-A", &Span::whole(0..9 * HOUR_S))
+                .read("db-A", &QueryTimeRange::whole(0..9 * HOUR_S))
                 .unwrap()
                 .unwrap()
                 .samples()

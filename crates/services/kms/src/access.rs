@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
-use quorate_wire::access::{Malformed, Policy, PolicyKind};
+use quorate_wire::access::{MalformedPolicy, Policy, PolicyKind};
 
 /// A KMS key's policy and grants. The value is immutable, so it is parsed only once.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Access {
+pub(crate) struct KeyPolicyAndGrants {
     /// The key policy's text, as the user wrote it.
     pub(crate) policy: String,
     /// The key's grants, by id.
@@ -26,24 +26,24 @@ pub(crate) struct Grant {
     pub(crate) grantee: String,
     pub(crate) retiring: Option<String>,
     pub(crate) operations: Vec<String>,
-    pub(crate) constraint: Option<Constraint>,
+    pub(crate) constraint: Option<GrantConstraint>,
     pub(crate) created_at: UnixMillis,
 }
 
 /// A grant's `Constraints`, under AWS's names.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Constraint {
+pub(crate) enum GrantConstraint {
     EncryptionContextEquals(BTreeMap<String, String>),
     EncryptionContextSubset(BTreeMap<String, String>),
 }
 
-impl Access {
+impl KeyPolicyAndGrants {
     pub(crate) fn new(
         policy: String,
         grants: BTreeMap<String, Grant>,
-    ) -> Result<Arc<Access>, Malformed> {
+    ) -> Result<Arc<KeyPolicyAndGrants>, MalformedPolicy> {
         Policy::parse(&policy, PolicyKind::Key)?;
-        let access = Access {
+        let access = KeyPolicyAndGrants {
             policy,
             grants,
             parsed: OnceLock::new(),
@@ -127,16 +127,16 @@ impl Grant {
     }
 }
 
-impl Constraint {
+impl GrantConstraint {
     fn condition(&self) -> Value {
-        let (Constraint::EncryptionContextEquals(pairs)
-        | Constraint::EncryptionContextSubset(pairs)) = self;
+        let (GrantConstraint::EncryptionContextEquals(pairs)
+        | GrantConstraint::EncryptionContextSubset(pairs)) = self;
         let values: Value = pairs
             .iter()
             .map(|(name, value)| (format!("kms:EncryptionContext:{name}"), value.clone()))
             .collect();
         let mut condition = json!({ "StringEquals": values });
-        if matches!(self, Constraint::EncryptionContextEquals(_)) {
+        if matches!(self, GrantConstraint::EncryptionContextEquals(_)) {
             condition["ForAllValues:StringEquals"] =
                 json!({ "kms:EncryptionContextKeys": Vec::from_iter(pairs.keys()) });
         }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use quorate_cipher::Key;
 
-use crate::key::Material;
+use crate::key::KeyMaterial;
 
 const MAGIC: &[u8] = b"QKM\x01";
 const KEY_ID_BYTES: usize = 36;
@@ -25,7 +25,7 @@ pub(crate) struct Ciphertext<'a> {
 impl Ciphertext<'_> {
     pub(crate) fn encrypt(
         key_id: &str,
-        materials: &[Material],
+        materials: &[KeyMaterial],
         context: &EncryptionContext,
         plaintext: Vec<u8>,
     ) -> Vec<u8> {
@@ -57,7 +57,7 @@ impl Ciphertext<'_> {
     /// Decrypts the ciphertext. None if the bytes or the context differ from those of the encryption.
     pub(crate) fn open(
         &self,
-        materials: &[Material],
+        materials: &[KeyMaterial],
         context: &EncryptionContext,
     ) -> Option<Vec<u8>> {
         let material = materials.get(self.generation as usize)?;
@@ -67,7 +67,7 @@ impl Ciphertext<'_> {
     }
 }
 
-fn encryption_key(material: &Material, context: &EncryptionContext) -> Key {
+fn encryption_key(material: &KeyMaterial, context: &EncryptionContext) -> Key {
     let mut purpose = Vec::new();
     for text in context.iter().flat_map(|(name, value)| [name, value]) {
         purpose.extend((text.len() as u64).to_be_bytes());

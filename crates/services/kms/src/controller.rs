@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Controller, Plan, Roster, Stored, View};
+use quorate_control::{CatalogError, Controller, NodeRoster, PlannedChange, StoredRecord, View};
 
-use crate::key::{KeyState, KmsKey, Material, Rotation};
-use crate::lock::write_key;
+use crate::key::{KeyMaterial, KeyState, KmsKey, RotationSchedule};
 use crate::names::Alias;
+use crate::unusable_keys::write_key;
 
 const POLL_EVERY: Duration = Duration::from_secs(60);
 
@@ -15,14 +15,14 @@ const POLL_EVERY: Duration = Duration::from_secs(60);
 pub struct KeyController;
 
 impl Controller for KeyController {
-    fn plans(&mut self, view: &View, _: Roster) -> Result<Vec<Plan>, CatalogError> {
+    fn plans(&mut self, view: &View, _: NodeRoster) -> Result<Vec<PlannedChange>, CatalogError> {
         let now = UnixMillis::now();
         let due = view.select(|key: &KmsKey| match key.state {
             KeyState::Enabled => key.rotation.is_some_and(|rotation| rotation.due() <= now),
             KeyState::Disabled => false,
             KeyState::PendingDeletion(at) => at <= now,
         })?;
-        let plan = |key: &Stored<KmsKey>| match key.record.state {
+        let plan = |key: &StoredRecord<KmsKey>| match key.record.state {
             KeyState::PendingDeletion(_) => plan_deletion(view, key, now),
             _ => plan_rotation(view, key, now),
         };
@@ -36,16 +36,16 @@ impl Controller for KeyController {
 
 fn plan_rotation(
     view: &View,
-    stored: &Stored<KmsKey>,
+    stored: &StoredRecord<KmsKey>,
     now: UnixMillis,
-) -> Result<Plan, CatalogError> {
+) -> Result<PlannedChange, CatalogError> {
     let mut key = stored.record.clone();
-    key.materials.push(Material::random(now));
-    key.rotation = key.rotation.map(|rotation| Rotation {
+    key.materials.push(KeyMaterial::random(now));
+    key.rotation = key.rotation.map(|rotation| RotationSchedule {
         since: now,
         ..rotation
     });
-    Ok(Plan {
+    Ok(PlannedChange {
         txn: write_key(view, stored, Some(&key), now)?,
         what: format!("key {}: rotated", stored.id),
     })
@@ -53,14 +53,14 @@ fn plan_rotation(
 
 fn plan_deletion(
     view: &View,
-    stored: &Stored<KmsKey>,
+    stored: &StoredRecord<KmsKey>,
     now: UnixMillis,
-) -> Result<Plan, CatalogError> {
+) -> Result<PlannedChange, CatalogError> {
     let mut txn = write_key(view, stored, None, now)?;
     for alias in view.select(|alias: &Alias| alias.target == stored.id)? {
         txn = txn.remove(&alias);
     }
-    Ok(Plan {
+    Ok(PlannedChange {
         txn,
         what: format!("key {}: deleted", stored.id),
     })

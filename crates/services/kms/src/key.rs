@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::UnixMillis;
 use quorate_control::Record;
 
-use crate::access::Access;
+use crate::access::KeyPolicyAndGrants;
 
 /// The `KeySpec` and the encryption algorithm of every KMS key.
 pub(crate) const SYMMETRIC: &str = "SYMMETRIC_DEFAULT";
@@ -20,11 +20,11 @@ pub(crate) struct KmsKey {
     pub(crate) created_at: UnixMillis,
     pub(crate) description: String,
     pub(crate) state: KeyState,
-    pub(crate) access: Arc<Access>,
+    pub(crate) access: Arc<KeyPolicyAndGrants>,
     pub(crate) tags: BTreeMap<String, String>,
     /// The generations of the KMS key's secret material, oldest first. The newest one encrypts, and all can decrypt.
-    pub(crate) materials: Vec<Material>,
-    pub(crate) rotation: Option<Rotation>,
+    pub(crate) materials: Vec<KeyMaterial>,
+    pub(crate) rotation: Option<RotationSchedule>,
 }
 
 impl Record for KmsKey {
@@ -43,15 +43,15 @@ pub(crate) enum KeyState {
 
 /// One generation of a key's secret.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Material {
+pub(crate) struct KeyMaterial {
     pub(crate) secret: quorate_cipher::Key,
     pub(crate) created_at: UnixMillis,
     pub(crate) is_on_demand: bool,
 }
 
-impl Material {
-    pub(crate) fn random(created_at: UnixMillis) -> Material {
-        Material {
+impl KeyMaterial {
+    pub(crate) fn random(created_at: UnixMillis) -> KeyMaterial {
+        KeyMaterial {
             secret: quorate_cipher::Key::random(),
             created_at,
             is_on_demand: false,
@@ -61,13 +61,13 @@ impl Material {
 
 /// The schedule of a KMS key's automatic rotation.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct Rotation {
+pub(crate) struct RotationSchedule {
     pub(crate) days: u64,
     /// When the current rotation period began.
     pub(crate) since: UnixMillis,
 }
 
-impl Rotation {
+impl RotationSchedule {
     pub(crate) fn due(self) -> UnixMillis {
         days_after(self.since, self.days)
     }

@@ -7,11 +7,11 @@ mod api;
 mod ciphertext;
 mod controller;
 mod key;
-mod lock;
+mod key_permissions;
 mod names;
-mod needs;
+mod unusable_keys;
 
 pub use api::KmsService;
 pub use controller::KeyController;
-pub use lock::{KeyError, Lock, LockCause, bind, require_usable};
-pub use needs::{Via, complete, key_arn};
+pub use key_permissions::{CallingService, complete, key_arn};
+pub use unusable_keys::{KeyError, UnusableKeyCause, UnusableKeyRecord, bind, require_usable};

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Record, Stored, View};
+use quorate_control::{CatalogError, Record, StoredRecord, View};
 
 use crate::key::KmsKey;
 
@@ -23,18 +23,21 @@ impl Record for Alias {
 }
 
 /// A record that the catalog keeps under a key's id.
-pub(crate) trait OfKey: Record {
+pub(crate) trait PerKeyRecord: Record {
     fn key_arn(&self) -> &str;
 }
 
-impl OfKey for KmsKey {
+impl PerKeyRecord for KmsKey {
     fn key_arn(&self) -> &str {
         &self.arn
     }
 }
 
 /// Finds a KMS key's record by any of the key's names. An ARN of another region or account matches nothing, whatever its key id.
-pub(crate) fn find<R: OfKey>(view: &View, name: &str) -> Result<Option<Stored<R>>, CatalogError> {
+pub(crate) fn find<R: PerKeyRecord>(
+    view: &View,
+    name: &str,
+) -> Result<Option<StoredRecord<R>>, CatalogError> {
     let resource = name.rsplit_once(':').map_or(name, |(_, resource)| resource);
     let is_meant = |arn: &str| name == resource || name == arn;
     if resource.starts_with("alias/") {

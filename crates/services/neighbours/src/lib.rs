@@ -2,12 +2,12 @@
 //!
 //! All three travel as RPCs, so that a broken or slow link affects them all. This crate must not know what they mean.
 
-mod neighbour;
-mod objects;
-mod shares;
+mod archive_objects;
+mod backup_shares;
+mod region_client;
 mod tunnel;
 
-pub use neighbour::{Neighbour, NeighbourError, offer};
-pub use objects::offer_objects;
-pub use shares::Shares;
+pub use archive_objects::offer_objects;
+pub use backup_shares::BackupShares;
+pub use region_client::{NeighbourError, NeighbourRegion, offer};
 pub use tunnel::offer_tunnels;

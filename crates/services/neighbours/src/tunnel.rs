@@ -15,10 +15,10 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use quorate_base::RegionName;
-use quorate_control::Links;
-use quorate_region::transport::Router;
+use quorate_control::RegionLinks;
+use quorate_region::transport::RpcRouter;
 
-use crate::neighbour::{Neighbour, NeighbourError, offer};
+use crate::region_client::{NeighbourError, NeighbourRegion, offer};
 
 const OPEN: &str = "tunnel.open";
 const SEND: &str = "tunnel.send";
@@ -32,23 +32,23 @@ const SILENCE_MAX: Duration = Duration::from_secs(8);
 const TUNNELS_MAX: usize = 4_096;
 
 /// The server-side end of a cross-region tunnel.
-struct End {
+struct TunnelEnd {
     reader: tokio::sync::Mutex<ReadHalf<DuplexStream>>,
     writer: tokio::sync::Mutex<WriteHalf<DuplexStream>>,
     called: Notify,
 }
 
 #[derive(Clone, Default)]
-struct Ends(Arc<Mutex<HashMap<TunnelId, Arc<End>>>>);
+struct TunnelRegistry(Arc<Mutex<HashMap<TunnelId, Arc<TunnelEnd>>>>);
 
 type TunnelId = (RegionName, u64);
 
-impl Ends {
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<TunnelId, Arc<End>>> {
+impl TunnelRegistry {
+    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<TunnelId, Arc<TunnelEnd>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn called(&self, id: &TunnelId) -> Option<Arc<End>> {
+    fn called(&self, id: &TunnelId) -> Option<Arc<TunnelEnd>> {
         self.lock()
             .get(id)
             .cloned()
@@ -63,7 +63,7 @@ impl Ends {
         serving: impl Future<Output = io::Result<()>> + Send + 'static,
     ) {
         let (reader, writer) = tokio::io::split(stream);
-        let end = Arc::new(End {
+        let end = Arc::new(TunnelEnd {
             reader: reader.into(),
             writer: writer.into(),
             called: Notify::new(),
@@ -92,14 +92,14 @@ async fn next_bytes(reader: &mut ReadHalf<DuplexStream>) -> Option<Bytes> {
 
 /// Lets other regions open tunnels. `accept` refuses a target, or returns the work that serves its stream.
 pub fn offer_tunnels<T, Fut>(
-    links: &Arc<Links>,
-    router: &mut Router,
+    links: &Arc<RegionLinks>,
+    router: &mut RpcRouter,
     accept: impl Fn(&RegionName, T, DuplexStream) -> Result<Fut, String> + Send + Sync + 'static,
 ) where
     T: DeserializeOwned,
     Fut: Future<Output = io::Result<()>> + Send + 'static,
 {
-    let opened = Ends::default();
+    let opened = TunnelRegistry::default();
     let sent = opened.clone();
     let received = opened.clone();
     offer(links, router, OPEN, move |from, target| {
@@ -139,7 +139,7 @@ pub fn offer_tunnels<T, Fut>(
     });
 }
 
-impl Neighbour {
+impl NeighbourRegion {
     /// Opens a tunnel to a target in the region. It ends when the stream is dropped.
     ///
     /// # Errors

@@ -6,13 +6,13 @@ use std::ops::RangeInclusive;
 
 use quorate_control::{CatalogError, Endpoint, EndpointAddress, View};
 
+use crate::address_holders::FloatingAddress;
 use crate::controller::api_address;
-use crate::holders::FloatingAddress;
 use crate::hosts::RegionHosts;
 
 /// A snapshot of a region's pool of floating addresses, and of their use.
 #[derive(Debug, Clone, Default)]
-pub struct Allocator {
+pub struct AddressAllocator {
     pool: BTreeSet<IpAddr>,
     api: Option<IpAddr>,
     /// The ports in use at each floating address, and under `None` at the gateways' shared ones.
@@ -22,16 +22,16 @@ pub struct Allocator {
     contested: BTreeSet<IpAddr>,
 }
 
-impl Allocator {
+impl AddressAllocator {
     /// Takes a snapshot. The pool counts as empty until the API has an address, which shows that a host can hold one.
     ///
     /// # Errors
     /// The catalog cannot be read.
-    pub fn read(view: &View) -> Result<Allocator, CatalogError> {
+    pub fn read(view: &View) -> Result<AddressAllocator, CatalogError> {
         let api = api_address(view)?;
-        let mut allocator = Allocator {
+        let mut allocator = AddressAllocator {
             api,
-            ..Allocator::default()
+            ..AddressAllocator::default()
         };
         if api.is_some() {
             allocator.pool = RegionHosts::read(view)?.pool();
@@ -128,22 +128,23 @@ impl Allocator {
 
 #[cfg(test)]
 mod tests {
-    use crate::fixture::{Region, at};
+    use crate::fixture::{TestRegion, at};
 
     use super::*;
 
     #[tokio::test]
     async fn endpoints_get_addresses_of_their_own_and_then_share_them() {
-        let region = Region::with_pool("10.0.0.128/29").await;
+        let region = TestRegion::with_pool("10.0.0.128/29").await;
         region.endpoint("one", "10.0.0.131:5432").await;
-        let mut allocator = Allocator::read(region.view()).unwrap();
+        let mut allocator = AddressAllocator::read(region.view()).unwrap();
         let last =
             |all: Vec<IpAddr>| Vec::from_iter(all.iter().map(|it| it.to_string().split_off(7)));
         assert_eq!(last(allocator.spare()), ["132", "133", "134", "130"]);
         allocator.exclude("10.0.0.133".parse().unwrap());
         assert_eq!(last(allocator.spare()), ["132", "134", "130"]);
 
-        let best = |allocator: &Allocator, port| allocator.shared(port, 15_432..=15_433).next();
+        let best =
+            |allocator: &AddressAllocator, port| allocator.shared(port, 15_432..=15_433).next();
         assert_eq!(best(&allocator, 5432), Some(at("10.0.0.129:5432")));
         allocator.take(at("10.0.0.129:5432"));
         assert_eq!(best(&allocator, 6379), Some(at("10.0.0.131:6379")));
@@ -152,12 +153,12 @@ mod tests {
 
     #[tokio::test]
     async fn the_pool_has_only_what_every_node_lists_and_no_hosts_own_address() {
-        let region = Region::with_pool("10.0.0.0/29").await;
+        let region = TestRegion::with_pool("10.0.0.0/29").await;
         let pool = || RegionHosts::read(region.view()).unwrap().pool().len();
         assert_eq!(pool(), 3);
         region.settings('b', "10.0.0.5", false).await;
         assert_eq!(pool(), 1);
         region.settings('c', "", false).await;
-        assert!(!Allocator::read(region.view()).unwrap().has_pool());
+        assert!(!AddressAllocator::read(region.view()).unwrap().has_pool());
     }
 }

@@ -5,24 +5,27 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{CatalogError, Controller, Endpoint, Plan, Roster, Txn, View, key_of};
+use quorate_control::{
+    CatalogError, Controller, Endpoint, NodeRoster, PlannedChange, Txn, View, key_of,
+};
 
-use crate::holders::{
-    AddressReport, ApiAddress, Candidates, Demand, FloatingAddress, decide_holder,
+use crate::address_holders::{
+    AddressReport, AddressRequirements, ApiAddress, FloatingAddress, HolderCandidates,
+    decide_holder,
 };
 use crate::hosts::{HostSettings, RegionHosts};
-use crate::services::ExposingServices;
+use crate::services::ServicesWithEndpoints;
 
 /// Keeps a record for each floating address that is in use, and has it follow its server.
 pub struct NetworkController {
-    services: ExposingServices,
+    services: ServicesWithEndpoints,
     has_addresses: bool,
 }
 
 impl NetworkController {
     /// A controller for the endpoints of these services.
     #[must_use]
-    pub fn new(services: ExposingServices) -> NetworkController {
+    pub fn new(services: ServicesWithEndpoints) -> NetworkController {
         NetworkController {
             services,
             has_addresses: false,
@@ -33,8 +36,8 @@ impl NetworkController {
         &self,
         view: &View,
         hosts: &RegionHosts,
-    ) -> Result<BTreeMap<IpAddr, Demand>, CatalogError> {
-        let mut demands: BTreeMap<IpAddr, Demand> = BTreeMap::new();
+    ) -> Result<BTreeMap<IpAddr, AddressRequirements>, CatalogError> {
+        let mut demands: BTreeMap<IpAddr, AddressRequirements> = BTreeMap::new();
         if hosts.floating_nodes().next().is_none() {
             return Ok(demands);
         }
@@ -66,7 +69,7 @@ impl NetworkController {
                 demand.is_irreplaceable = endpoint.is_irreplaceable;
             }
         }
-        demands.extend(api.map(|address| (address, Demand::default())));
+        demands.extend(api.map(|address| (address, AddressRequirements::default())));
         Ok(demands)
     }
 }
@@ -78,7 +81,11 @@ pub(crate) fn api_address(view: &View) -> Result<Option<IpAddr>, CatalogError> {
 }
 
 impl Controller for NetworkController {
-    fn plans(&mut self, view: &View, roster: Roster) -> Result<Vec<Plan>, CatalogError> {
+    fn plans(
+        &mut self,
+        view: &View,
+        roster: NodeRoster,
+    ) -> Result<Vec<PlannedChange>, CatalogError> {
         let hosts = RegionHosts::read(view)?;
         let demands = self.demands(view, &hosts)?;
         let records = view.table::<FloatingAddress>()?;
@@ -86,7 +93,7 @@ impl Controller for NetworkController {
         self.has_addresses = !demands.is_empty();
         for stored in records.iter() {
             if !stored.id.parse().is_ok_and(|it| demands.contains_key(&it)) {
-                plans.push(Plan {
+                plans.push(PlannedChange {
                     txn: Txn::new().remove(stored),
                     what: format!("address {} is free", stored.id),
                 });
@@ -104,7 +111,7 @@ impl Controller for NetworkController {
                 .iter()
                 .any(|it| it.1.rivals.contains_key(address));
             if next != present {
-                plans.push(Plan {
+                plans.push(PlannedChange {
                     what: format!("address {id}: {}", describe(&next)),
                     txn: match stored {
                         Some(stored) => Txn::new().replace(stored, &next),
@@ -136,13 +143,13 @@ fn describe(record: &FloatingAddress) -> String {
 }
 
 /// Removes the records of gateways that are gone, and an API address that no node lists any more.
-fn obsolete_records(view: &View, hosts: &RegionHosts) -> Result<Vec<Plan>, CatalogError> {
+fn obsolete_records(view: &View, hosts: &RegionHosts) -> Result<Vec<PlannedChange>, CatalogError> {
     let now = UnixMillis::now();
     let mut plans = Vec::new();
     for stored in view.table::<HostSettings>()?.iter() {
         let gateway = stored.record.gateway.as_ref();
         if gateway.is_some_and(|it| now.millis_since(it.written_at) > HostSettings::KEPT_MS) {
-            plans.push(Plan {
+            plans.push(PlannedChange {
                 txn: Txn::new().remove(stored),
                 what: format!("{} no longer counts as a host of the region", stored.id),
             });
@@ -150,7 +157,7 @@ fn obsolete_records(view: &View, hosts: &RegionHosts) -> Result<Vec<Plan>, Catal
     }
     let api = view.read::<ApiAddress>(ApiAddress::ID)?;
     if let Some(api) = api.filter(|it| !hosts.floats(it.record.0)) {
-        plans.push(Plan {
+        plans.push(PlannedChange {
             txn: Txn::new().remove(&api),
             what: format!("the API leaves {}, which no longer floats", api.record.0),
         });
@@ -162,11 +169,11 @@ fn obsolete_records(view: &View, hosts: &RegionHosts) -> Result<Vec<Plan>, Catal
 struct NodeReports {
     /// The reports of the living nodes, beginning with the one that holds the fewest addresses.
     reports: Vec<(NodeId, AddressReport)>,
-    common: Candidates,
+    common: HolderCandidates,
 }
 
 impl NodeReports {
-    fn of(roster: &Roster) -> NodeReports {
+    fn of(roster: &NodeRoster) -> NodeReports {
         let alive: BTreeSet<NodeId> = roster.alive();
         let report = |node: &NodeId| Some((node.clone(), roster.report(node, AddressReport::KEY)?));
         let mut reports: Vec<(NodeId, AddressReport)> = alive.iter().filter_map(report).collect();
@@ -175,7 +182,7 @@ impl NodeReports {
         let awaited = alive.iter().filter(|node| roster.is_awaited(node));
         NodeReports {
             reports,
-            common: Candidates {
+            common: HolderCandidates {
                 awaited: awaited.cloned().collect(),
                 alive,
                 leaving: roster.leaving().clone(),
@@ -184,12 +191,12 @@ impl NodeReports {
         }
     }
 
-    fn candidates(&self, address: IpAddr) -> Candidates {
+    fn candidates(&self, address: IpAddr) -> HolderCandidates {
         let ready = self
             .reports
             .iter()
             .filter(|it| it.1.ready.contains(&address));
-        Candidates {
+        HolderCandidates {
             ready: ready.map(|(node, _)| node.clone()).collect(),
             ..self.common.clone()
         }
@@ -199,11 +206,11 @@ impl NodeReports {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{Region, SERVICES, nodes};
+    use crate::fixture::{SERVICES, TestRegion, nodes};
 
     #[tokio::test]
     async fn an_address_follows_a_primary_only_while_nothing_else_uses_it() {
-        let region = Region::with_pool("10.0.0.128/29").await;
+        let region = TestRegion::with_pool("10.0.0.128/29").await;
         for (name, at) in [
             ("a", "10.0.0.129:1"),
             ("b", "10.0.0.130:1"),

@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{
     AddressChanges, Catalog, CatalogError, Endpoint, EndpointAddress, EndpointProtocol,
-    ExposedEndpoint, ExposingService, Exposure, NodeRecord, Record, Txn, View, key_of,
+    ExposedEndpoint, NetworkExposure, NodeRecord, Record, ServiceWithEndpoints, Txn, View, key_of,
     readdress_table,
 };
 
-use crate::{AddressRange, ApiAddress, ExposingServices, GroupChange, HostSettings};
+use crate::{AddressRange, ApiAddress, HostSettings, SecurityGroupChange, ServicesWithEndpoints};
 
-pub(crate) const SERVICES: ExposingServices = ExposingServices(&[&Resources]);
+pub(crate) const SERVICES: ServicesWithEndpoints = ServicesWithEndpoints(&[&TestService]);
 
 pub(crate) fn node(zone: char) -> NodeId {
     format!("us-east-1{zone}-1").parse().unwrap()
@@ -41,34 +41,37 @@ pub(crate) fn ranges(words: &str) -> Vec<AddressRange> {
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Resource {
+pub(crate) struct TestResource {
     at: EndpointAddress,
     pub(crate) groups: Vec<String>,
     pub(crate) fallback_groups: Vec<String>,
     pub(crate) servers: Vec<SocketAddr>,
 }
 
-impl Record for Resource {
+impl Record for TestResource {
     const TABLE: &'static str = "test/resource";
     const VERSION: u32 = 1;
 }
 
-struct Resources;
+struct TestService;
 
-impl ExposingService for Resources {
+impl ServiceWithEndpoints for TestService {
     fn keys(&self) -> Vec<String> {
-        vec![key_of::<Resource>("")]
+        vec![key_of::<TestResource>("")]
     }
 
-    fn exposures(&self, view: &View) -> Result<Vec<Exposure>, CatalogError> {
-        let all = view.list::<Resource>()?.into_iter().map(|it| Exposure {
-            resource: it.id,
-            groups: it.record.groups,
-            fallback_groups: it.record.fallback_groups,
-            endpoints: vec![ExposedEndpoint::new(it.record.at, 5432, [node('a')])],
-            servers: it.record.servers,
-            ..Exposure::default()
-        });
+    fn exposures(&self, view: &View) -> Result<Vec<NetworkExposure>, CatalogError> {
+        let all = view
+            .list::<TestResource>()?
+            .into_iter()
+            .map(|it| NetworkExposure {
+                resource: it.id,
+                groups: it.record.groups,
+                fallback_groups: it.record.fallback_groups,
+                endpoints: vec![ExposedEndpoint::new(it.record.at, 5432, [node('a')])],
+                servers: it.record.servers,
+                ..NetworkExposure::default()
+            });
         Ok(all.collect())
     }
 
@@ -78,18 +81,18 @@ impl ExposingService for Resources {
         txn: Txn,
         changes: &AddressChanges,
     ) -> Result<Txn, CatalogError> {
-        readdress_table(view, txn, changes, |it: &mut Resource| vec![&mut it.at])
+        readdress_table(view, txn, changes, |it: &mut TestResource| vec![&mut it.at])
     }
 }
 
-pub(crate) struct Region {
+pub(crate) struct TestRegion {
     pub(crate) catalog: Catalog,
 }
 
-impl Region {
+impl TestRegion {
     /// The hosts are 10.0.0.1 to 10.0.0.3. With a pool, the API is at 10.0.0.129.
-    pub(crate) async fn with_pool(pool: &str) -> Region {
-        let region = Region {
+    pub(crate) async fn with_pool(pool: &str) -> TestRegion {
+        let region = TestRegion {
             catalog: Catalog::in_memory(),
         };
         for zone in ['a', 'b', 'c'] {
@@ -144,9 +147,9 @@ impl Region {
         &self,
         id: &str,
         address: &str,
-        change: impl FnOnce(&mut Resource),
+        change: impl FnOnce(&mut TestResource),
     ) {
-        let mut resource = Resource {
+        let mut resource = TestResource {
             at: at(address),
             groups: Vec::new(),
             fallback_groups: Vec::new(),
@@ -158,7 +161,7 @@ impl Region {
     }
 
     pub(crate) async fn allow(&self, group: &str, sources: &str) {
-        let change = GroupChange::Allow(ranges(sources));
+        let change = SecurityGroupChange::Allow(ranges(sources));
         change.commit(&self.catalog, group).await.unwrap();
     }
 }

@@ -32,7 +32,7 @@ pub struct GatewaySettings {
     /// The gateway's `endpoint_addresses`.
     pub own_addresses: Vec<AddressRange>,
     /// The kind of host that the gateway reports for an endpoint without an address of its own.
-    pub naming: Naming,
+    pub naming: EndpointNaming,
     /// The node in whose process the gateway runs, so that it serves whenever that node's engines do.
     pub node: Option<NodeId>,
     /// When the gateway last wrote the record. A gateway leaves no other sign that it is gone for good.
@@ -42,7 +42,7 @@ pub struct GatewaySettings {
 /// The kind of host that a gateway reports for endpoints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Naming {
+pub enum EndpointNaming {
     /// The gateway's own address, which is lost with its host.
     Address,
     /// The operator's `endpoint_host`.

@@ -3,30 +3,30 @@
 //! Owns the pool of floating addresses, their holders, and security groups. Must not know how a service is built, or how a host
 //! holds an address and filters packets.
 
+mod address_holders;
 mod address_range;
-mod admission;
 mod allocation;
+mod allowed_sources;
 mod controller;
-mod groups;
-mod holders;
+mod endpoint_moves;
 mod hosts;
-mod moves;
+mod security_groups;
 mod services;
 mod status;
 
 #[cfg(test)]
 mod fixture;
 
+pub use address_holders::{AddressReport, ApiAddress, FloatingAddress};
 pub use address_range::AddressRange;
-pub use admission::{Admission, Restriction};
-pub use allocation::Allocator;
+pub use allocation::AddressAllocator;
+pub use allowed_sources::{RegionRestrictions, SourceRestriction};
 pub use controller::NetworkController;
-pub use groups::{GroupChange, GroupError, SecurityGroup};
-pub use holders::{AddressReport, ApiAddress, FloatingAddress};
-pub use hosts::{GatewaySettings, HostSettings, Naming, RegionHosts};
-pub use moves::{EndpointMove, MoveError, MovePlanner, return_foreign_endpoints};
-pub use services::ExposingServices;
+pub use endpoint_moves::{EndpointMove, MoveError, MovePlanner, return_foreign_endpoints};
+pub use hosts::{EndpointNaming, GatewaySettings, HostSettings, RegionHosts};
+pub use security_groups::{SecurityGroup, SecurityGroupChange, SecurityGroupError};
+pub use services::ServicesWithEndpoints;
 pub use status::{
-    ADDRESSES_WARNING, AddressStatus, Advice, FIREWALL_WARNING, GroupStatus, MIRROR_WARNING,
-    NetworkStatus, REFUSALS_KEY, WARNING_PREFIX,
+    ADDRESSES_WARNING, AddressStatus, FIREWALL_WARNING, MIRROR_WARNING, NetworkStatus,
+    NetworkWarning, REFUSALS_KEY, SecurityGroupStatus, WARNING_PREFIX,
 };

@@ -1,14 +1,15 @@
 //! The services whose resources have endpoints, taken as one.
 
 use quorate_control::{
-    AddressChanges, CatalogError, Endpoint, ExposingService, Exposure, Txn, View, readdress_table,
+    AddressChanges, CatalogError, Endpoint, NetworkExposure, ServiceWithEndpoints, Txn, View,
+    readdress_table,
 };
 
 /// All services whose resources have endpoints.
 #[derive(Clone, Copy, Default)]
-pub struct ExposingServices(pub &'static [&'static dyn ExposingService]);
+pub struct ServicesWithEndpoints(pub &'static [&'static dyn ServiceWithEndpoints]);
 
-impl ExposingServices {
+impl ServicesWithEndpoints {
     /// The catalog keys that the exposures depend on.
     #[must_use]
     pub fn keys(self) -> Vec<String> {
@@ -19,7 +20,7 @@ impl ExposingServices {
     ///
     /// # Errors
     /// The catalog cannot be read.
-    pub fn exposures(self, view: &View) -> Result<Vec<Exposure>, CatalogError> {
+    pub fn exposures(self, view: &View) -> Result<Vec<NetworkExposure>, CatalogError> {
         let mut all = Vec::new();
         for service in self.0 {
             all.extend(service.exposures(view)?);

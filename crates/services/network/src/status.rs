@@ -6,15 +6,15 @@ use std::net::IpAddr;
 use serde::Serialize;
 
 use quorate_base::NodeId;
-use quorate_control::{CatalogError, Exposure, Session, Sessions, View};
+use quorate_control::{CatalogError, NetworkExposure, NodeSession, NodeSessions, View};
 
+use crate::address_holders::{AddressReport, FloatingAddress};
 use crate::address_range::AddressRange;
-use crate::admission::binding_groups;
+use crate::allowed_sources::binding_groups;
 use crate::controller::api_address;
-use crate::groups::SecurityGroup;
-use crate::holders::{AddressReport, FloatingAddress};
-use crate::hosts::{Naming, RegionHosts};
-use crate::services::ExposingServices;
+use crate::hosts::{EndpointNaming, RegionHosts};
+use crate::security_groups::SecurityGroup;
+use crate::services::ServicesWithEndpoints;
 
 /// The beginning of the subjects of nodes' warnings about the network.
 pub const WARNING_PREFIX: &str = "network ";
@@ -40,13 +40,13 @@ pub struct NetworkStatus {
     /// The number of floating addresses that nothing uses.
     pub spare: usize,
     /// The groups that are defined, or that a resource names.
-    pub security_groups: Vec<GroupStatus>,
+    pub security_groups: Vec<SecurityGroupStatus>,
     /// The resources that admit every source.
     pub open_to_all: Vec<String>,
     /// The nodes that the region does not reach. If one still runs, it admits the sources that it last knew.
     pub unreached: Vec<NodeId>,
     /// The operator's things to do.
-    pub warnings: Vec<Advice>,
+    pub warnings: Vec<NetworkWarning>,
 }
 
 /// A floating address that is in use.
@@ -66,7 +66,7 @@ pub struct AddressStatus {
 
 /// A security group, with the resources that name it.
 #[derive(Debug, Clone, Serialize)]
-pub struct GroupStatus {
+pub struct SecurityGroupStatus {
     /// The group's id.
     pub id: String,
     /// The group's sources; none if nobody has defined it.
@@ -77,18 +77,18 @@ pub struct GroupStatus {
 
 /// A risk and its remedy, each in whole sentences.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Advice {
+pub struct NetworkWarning {
     /// The risk.
     pub found: String,
     /// The remedy.
     pub remedy: &'static str,
 }
 
-impl Advice {
+impl NetworkWarning {
     /// The warning for a region of several hosts that has neither floating addresses nor names.
     #[must_use]
-    pub fn unprotected() -> Advice {
-        Advice {
+    pub fn unprotected() -> NetworkWarning {
+        NetworkWarning {
             found: String::from(
                 "Endpoints are not protected: each is one host's address, and is lost with that host even if its database fails over.",
             ),
@@ -100,9 +100,9 @@ impl Advice {
         before: &str,
         items: impl IntoIterator<Item: ToString>,
         remedy: &'static str,
-    ) -> Option<Advice> {
+    ) -> Option<NetworkWarning> {
         let items = BTreeSet::from_iter(items.into_iter().map(|it| it.to_string()));
-        (!items.is_empty()).then(|| Advice {
+        (!items.is_empty()).then(|| NetworkWarning {
             found: format!("{before}: {}.", Vec::from_iter(items).join(", ")),
             remedy,
         })
@@ -116,8 +116,8 @@ impl NetworkStatus {
     /// The catalog cannot be read.
     pub fn read(
         view: &View,
-        sessions: &Sessions,
-        services: ExposingServices,
+        sessions: &NodeSessions,
+        services: ServicesWithEndpoints,
     ) -> Result<NetworkStatus, CatalogError> {
         let hosts = RegionHosts::read(view)?;
         let exposures = services.exposures(view)?;
@@ -153,9 +153,9 @@ impl NetworkStatus {
     fn read_addresses(
         &mut self,
         view: &View,
-        sessions: &Sessions,
+        sessions: &NodeSessions,
         hosts: &RegionHosts,
-        exposures: &[Exposure],
+        exposures: &[NetworkExposure],
     ) -> Result<(), CatalogError> {
         let mut users: BTreeMap<IpAddr, BTreeMap<String, BTreeSet<u16>>> = BTreeMap::new();
         users.extend(
@@ -184,7 +184,7 @@ impl NetworkStatus {
             .iter()
             .filter(|it| !users.contains_key(it))
             .count();
-        let report = |session: &Session| {
+        let report = |session: &NodeSession| {
             let bytes = session
                 .observed
                 .get(AddressReport::KEY)
@@ -214,7 +214,7 @@ impl NetworkStatus {
         &mut self,
         view: &View,
         hosts: &RegionHosts,
-        exposures: &[Exposure],
+        exposures: &[NetworkExposure],
     ) -> Result<(), CatalogError> {
         let groups = view.table::<SecurityGroup>()?;
         let mut named: BTreeMap<&String, BTreeSet<String>> =
@@ -235,7 +235,7 @@ impl NetworkStatus {
                     .insert(exposure.resource.clone());
             }
         }
-        let status = |(id, resources): (&String, _)| GroupStatus {
+        let status = |(id, resources): (&String, _)| SecurityGroupStatus {
             sources: groups.get(id).map(|it| it.record.sources.clone()),
             id: id.clone(),
             resources,
@@ -245,9 +245,13 @@ impl NetworkStatus {
     }
 
     /// Warns of the endpoints that would not outlive their host, or that no host serves.
-    fn advise_on_protection(&self, hosts: &RegionHosts, exposures: &[Exposure]) -> Vec<Advice> {
+    fn advise_on_protection(
+        &self,
+        hosts: &RegionHosts,
+        exposures: &[NetworkExposure],
+    ) -> Vec<NetworkWarning> {
         let with = |is: &dyn Fn(Option<IpAddr>) -> bool| {
-            let has = |it: &&Exposure| it.endpoints.iter().any(|it| is(it.at.host));
+            let has = |it: &&NetworkExposure| it.endpoints.iter().any(|it| is(it.at.host));
             Vec::from_iter(exposures.iter().filter(has).map(|it| &it.resource))
         };
         let is_own = |host: IpAddr| {
@@ -255,7 +259,7 @@ impl NetworkStatus {
             host.is_loopback() || own.any(|range| range.network().contains(&host))
         };
         let has_gateways = hosts.gateways().next().is_some();
-        let mut all = Vec::from_iter(Advice::listing(
+        let mut all = Vec::from_iter(NetworkWarning::listing(
             "No host has the addresses of",
             with(&|host| has_gateways && host.is_some_and(|it| !hosts.floats(it) && !is_own(it))),
             "Put them back into `floating_addresses`, or give them others with `quorate endpoints move`.",
@@ -264,34 +268,37 @@ impl NetworkStatus {
             return all;
         }
         let floating = BTreeSet::from_iter(hosts.floating_nodes().map(|(node, _)| node));
-        let has_names = has_gateways && hosts.gateways().all(|it| it.naming != Naming::Address);
+        let has_names = has_gateways
+            && hosts
+                .gateways()
+                .all(|it| it.naming != EndpointNaming::Address);
         if !floating.is_empty() && hosts.pool().is_empty() {
             let lacking = hosts.nodes.keys().filter(|node| !floating.contains(node));
             let remedy = "Give every host the same `floating_addresses`, and restart them one after another.";
             let before =
                 "New endpoints get no floating address, because these nodes lack the setting";
-            all.push(Advice::listing(before, lacking, remedy).unwrap_or_else(|| Advice {
+            all.push(NetworkWarning::listing(before, lacking, remedy).unwrap_or_else(|| NetworkWarning {
                 found: String::from("New endpoints get no floating address, because the nodes have none in common."),
                 remedy,
             }));
         } else if !floating.is_empty() && self.api.is_none() {
-            all.push(Advice {
+            all.push(NetworkWarning {
                 found: String::from("New endpoints get no floating address, because no host has found one that it can hold."),
                 remedy: "`floating_addresses` must be unused addresses of a network that the hosts are on.",
             });
         } else if !floating.is_empty() && !has_names {
-            all.extend(Advice::listing(
+            all.extend(NetworkWarning::listing(
                 "These resources have endpoints at a host's own address, which is lost with that host",
                 with(&|host| !host.is_some_and(|it| hosts.floats(it))),
                 "`quorate endpoints move` gives them floating addresses. Their clients must then use those.",
             ));
         } else if !has_names {
-            all.push(Advice::unprotected());
+            all.push(NetworkWarning::unprotected());
         }
         all
     }
 
-    fn advise_on_addresses(&self, pool: &BTreeSet<IpAddr>) -> Vec<Advice> {
+    fn advise_on_addresses(&self, pool: &BTreeSet<IpAddr>) -> Vec<NetworkWarning> {
         let with = |is: &dyn Fn(&AddressStatus) -> bool| {
             let named = |it: &AddressStatus| {
                 let users = Vec::from_iter(it.users.keys().cloned()).join(" and ");
@@ -301,22 +308,22 @@ impl NetworkStatus {
             Vec::from_iter(self.addresses.iter().filter(|it| is(it)).map(named))
         };
         let advice = [
-            Advice::listing(
+            NetworkWarning::listing(
                 "Some hosts no longer list these, which are gone once none does",
                 with(&|it| !pool.is_empty() && !pool.contains(&it.address)),
                 "`quorate endpoints move` gives them others.",
             ),
-            Advice::listing(
+            NetworkWarning::listing(
                 "Another machine answers at",
                 with(&|it| it.rival.is_some()),
                 "Take the address from that machine, or give the endpoint another with `quorate endpoints move`.",
             ),
-            Advice::listing(
+            NetworkWarning::listing(
                 "No host answers at",
                 with(&|it| it.holder.is_none() && it.rival.is_none()),
                 "Start the hosts that are down. A host that cannot hold an address says why in its own warning.",
             ),
-            Advice::listing(
+            NetworkWarning::listing(
                 "The pool of floating addresses ran out. Endpoints share these, which do not follow their primaries",
                 with(&|it| it.is_shared),
                 "Add to `floating_addresses` on every host, then run `quorate endpoints move`.",
@@ -325,14 +332,14 @@ impl NetworkStatus {
         advice.into_iter().flatten().collect()
     }
 
-    fn advise_on_releases(&self, hosts: &RegionHosts) -> Option<Advice> {
+    fn advise_on_releases(&self, hosts: &RegionHosts) -> Option<NetworkWarning> {
         let is_needed =
             hosts.closes_by_default() || self.security_groups.iter().any(|it| it.sources.is_some());
         let older = hosts
             .nodes
             .iter()
             .filter(|(_, (_, own))| is_needed && own.is_none());
-        Advice::listing(
+        NetworkWarning::listing(
             "Security groups do not bind on the hosts of these nodes, whose release lacks them",
             older.map(|(node, _)| node),
             "Finish the upgrade.",
@@ -343,9 +350,9 @@ impl NetworkStatus {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{Region, SERVICES, node};
+    use crate::fixture::{SERVICES, TestRegion, node};
 
-    fn read(region: &Region) -> NetworkStatus {
+    fn read(region: &TestRegion) -> NetworkStatus {
         let report = AddressReport {
             held: (129..135)
                 .map(|last| IpAddr::from([10, 0, 0, last]))
@@ -353,14 +360,14 @@ mod tests {
             ..AddressReport::default()
         };
         let report = serde_json::to_vec(&report).unwrap();
-        let session = Session {
+        let session = NodeSession {
             node: node('a'),
             alive: true,
             ended_ms: None,
             silent_ms: Some(0),
             observed: [(AddressReport::KEY.to_owned(), report.into())].into(),
         };
-        let sessions = Sessions {
+        let sessions = NodeSessions {
             leader: node('a'),
             term: 1,
             sessions: vec![session],
@@ -368,7 +375,7 @@ mod tests {
         NetworkStatus::read(region.view(), &sessions, SERVICES).unwrap()
     }
 
-    fn only_warning(region: &Region) -> String {
+    fn only_warning(region: &TestRegion) -> String {
         let [advice] = read(region).warnings.try_into().unwrap();
         advice.found
     }
@@ -376,10 +383,10 @@ mod tests {
     #[tokio::test]
     async fn each_gap_in_the_protection_of_endpoints_is_named() {
         assert_eq!(
-            read(&Region::with_pool("").await).warnings,
-            [Advice::unprotected()]
+            read(&TestRegion::with_pool("").await).warnings,
+            [NetworkWarning::unprotected()]
         );
-        let region = Region::with_pool("10.0.0.128/29").await;
+        let region = TestRegion::with_pool("10.0.0.128/29").await;
         assert_eq!(
             only_warning(&region),
             "No host answers at: 10.0.0.129 (api)."
@@ -399,7 +406,7 @@ mod tests {
 
     #[tokio::test]
     async fn resources_without_a_defined_group_or_with_the_whole_world_are_open() {
-        let region = Region::with_pool("").await;
+        let region = TestRegion::with_pool("").await;
         for (name, port) in [("closed", "1"), ("undefined", "2"), ("world", "3")] {
             region
                 .resource(name, port, |it| it.groups = vec![format!("sg-{name}")])

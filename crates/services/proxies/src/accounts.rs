@@ -3,22 +3,22 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_proxy::{Account, PasswordMethod};
+use quorate_proxy::{PasswordMethod, UserCredentials};
 use quorate_rds::proxies::{Proxy, ProxyAuth};
-use quorate_sdk::{Actor, Client};
+use quorate_sdk::{CallerIdentity, Client};
 use serde_json::{Value, json};
 
 const READ_WITHIN: Duration = Duration::from_secs(5);
 
 /// The outcome of reading each secret, by its ARN: a user and a password, or the reason.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub(crate) struct Secrets(pub(crate) BTreeMap<String, Result<(String, String), String>>);
+pub(crate) struct ProxySecrets(pub(crate) BTreeMap<String, Result<(String, String), String>>);
 
-impl Secrets {
+impl ProxySecrets {
     /// Rereads all of a proxy's secrets. While Secrets Manager does not answer, the last values stay.
-    pub(crate) async fn reread(&self, client: &Client, proxy: &Proxy) -> Secrets {
+    pub(crate) async fn reread(&self, client: &Client, proxy: &Proxy) -> ProxySecrets {
         let source = client.arn("rds", format!("db-proxy:{}", proxy.resource_id));
-        let client = client.acting_as(Actor::of_role(&proxy.role_arn, "rds", source));
+        let client = client.acting_as(CallerIdentity::of_role(&proxy.role_arn, "rds", source));
         let mut secrets = BTreeMap::new();
         for ProxyAuth { secret_arn, .. } in &proxy.auth {
             let input = json!({ "SecretId": secret_arn });
@@ -39,11 +39,11 @@ impl Secrets {
             };
             secrets.insert(secret_arn.clone(), read);
         }
-        Secrets(secrets)
+        ProxySecrets(secrets)
     }
 
     /// The account of the first of the proxy's secrets that has this user.
-    pub(crate) fn account(&self, proxy: &Proxy, user: &str) -> Option<Account> {
+    pub(crate) fn account(&self, proxy: &Proxy, user: &str) -> Option<UserCredentials> {
         proxy.auth.iter().find_map(|auth| {
             let (_, password) = self
                 .0
@@ -56,7 +56,7 @@ impl Secrets {
                 "POSTGRES_MD5" => PasswordMethod::Md5,
                 _ => PasswordMethod::Default,
             };
-            Some(Account {
+            Some(UserCredentials {
                 password: password.clone(),
                 method,
             })

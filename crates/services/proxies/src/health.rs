@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use quorate_proxy::Proxy;
-use quorate_rds::proxies::Health;
+use quorate_rds::proxies::ProxyTargetHealth;
 use tokio::sync::watch;
 
-use crate::accounts::Secrets;
+use crate::accounts::ProxySecrets;
 use crate::host::ProxyHost;
 
 const WELL_EVERY: Duration = Duration::from_secs(60);
@@ -17,7 +17,7 @@ const UNWELL_EVERY: Duration = Duration::from_secs(3);
 pub(crate) async fn follow(
     host: &ProxyHost,
     proxy: &dyn Proxy,
-    health: &watch::Sender<Option<Health>>,
+    health: &watch::Sender<Option<ProxyTargetHealth>>,
 ) {
     let mut setups = host.setup.subscribe();
     let mut secrets = host.secrets.subscribe();
@@ -48,7 +48,12 @@ pub(crate) async fn follow(
 }
 
 /// Tries to log in to a server. One user who can log in makes the target available.
-async fn probe(proxy: &dyn Proxy, server: SocketAddr, secrets: &Secrets, database: &str) -> Health {
+async fn probe(
+    proxy: &dyn Proxy,
+    server: SocketAddr,
+    secrets: &ProxySecrets,
+    database: &str,
+) -> ProxyTargetHealth {
     let mut reason = Some("AUTH_FAILURE");
     let mut description = None;
     for (arn, secret) in &secrets.0 {
@@ -68,7 +73,7 @@ async fn probe(proxy: &dyn Proxy, server: SocketAddr, secrets: &Secrets, databas
             },
         }
     }
-    Health {
+    ProxyTargetHealth {
         database: database.to_owned(),
         reason: reason.map(str::to_owned),
         description,

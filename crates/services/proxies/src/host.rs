@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use quorate_control::endpoint_name;
-use quorate_proxy::{Account, Host, Role};
-use quorate_wire::access::Need;
-use quorate_wire::sigv4::token::{Expected, RDS};
+use quorate_proxy::{EndpointRole, HostServices, UserCredentials};
+use quorate_wire::access::RequiredPermission;
+use quorate_wire::sigv4::token::{ExpectedLogin, RDS};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::accounts::Secrets;
-use crate::routes::Setup;
-use crate::site::Site;
+use crate::accounts::ProxySecrets;
+use crate::dependencies::ProxyDependencies;
+use crate::proxy_config::ProxySetup;
 
 /// The minimum interval between reads of the secrets, which rate-limits the reads that wrong passwords trigger.
 const REREAD_PAUSE: Duration = Duration::from_millis(500);
@@ -23,16 +23,16 @@ const REREAD_PAUSE: Duration = Duration::from_millis(500);
 const REREAD_EVERY: Duration = Duration::from_secs(60);
 
 pub(crate) struct ProxyHost {
-    pub(crate) site: Arc<Site>,
-    pub(crate) setup: watch::Sender<Setup>,
-    pub(crate) secrets: watch::Sender<Secrets>,
+    pub(crate) site: Arc<ProxyDependencies>,
+    pub(crate) setup: watch::Sender<ProxySetup>,
+    pub(crate) secrets: watch::Sender<ProxySecrets>,
     /// The time at which the last completed read of the DB proxy's secrets began.
     read_at: watch::Sender<Instant>,
     wants_reread: Notify,
 }
 
 impl ProxyHost {
-    pub(crate) fn new(site: Arc<Site>, setup: Setup) -> ProxyHost {
+    pub(crate) fn new(site: Arc<ProxyDependencies>, setup: ProxySetup) -> ProxyHost {
         ProxyHost {
             site,
             setup: watch::Sender::new(setup),
@@ -65,18 +65,18 @@ impl ProxyHost {
         }
     }
 
-    fn database_endpoint(&self, role: Role) -> Option<String> {
+    fn database_endpoint(&self, role: EndpointRole) -> Option<String> {
         let setup = self.setup.borrow();
         match role {
-            Role::Writer => Some(setup.database.as_ref()?.writer_endpoint()),
-            Role::Reader => setup.database.as_ref()?.reader_endpoint(),
+            EndpointRole::Writer => Some(setup.database.as_ref()?.writer_endpoint()),
+            EndpointRole::Reader => setup.database.as_ref()?.reader_endpoint(),
         }
     }
 }
 
 #[async_trait]
-impl Host for ProxyHost {
-    fn account(&self, user: &str) -> Option<Account> {
+impl HostServices for ProxyHost {
+    fn account(&self, user: &str) -> Option<UserCredentials> {
         self.secrets
             .borrow()
             .account(&self.setup.borrow().proxy, user)
@@ -109,7 +109,7 @@ impl Host for ProxyHost {
                     .map(|host| format!("{host}:{}", endpoint.at.port)),
             );
         }
-        let expected = Expected {
+        let expected = ExpectedLogin {
             audience: RDS,
             user,
             region,
@@ -118,7 +118,7 @@ impl Host for ProxyHost {
         let id = &setup.proxy.resource_id;
         (site.login_check)(token, &expected, &|account| {
             vec![
-                Need::new(
+                RequiredPermission::new(
                     "rds-db:connect",
                     format!("arn:aws:rds-db:{region}:{account}:dbuser:{id}/{user}"),
                 )
@@ -135,13 +135,13 @@ impl Host for ProxyHost {
         self.site.connector.clone()
     }
 
-    fn wake(&self, role: Role) {
+    fn wake(&self, role: EndpointRole) {
         if let Some(endpoint) = self.database_endpoint(role) {
             self.site.services.wake(&endpoint);
         }
     }
 
-    async fn cancel(&self, role: Role, server: SocketAddr, request: Vec<u8>) {
+    async fn cancel(&self, role: EndpointRole, server: SocketAddr, request: Vec<u8>) {
         if let Some(endpoint) = self.database_endpoint(role) {
             self.site.services.cancel(&endpoint, server, request).await;
         }

@@ -3,13 +3,13 @@
 //! Must not know a wire protocol, or decide which server leads.
 
 mod accounts;
+mod dependencies;
 mod health;
 mod host;
 mod metrics;
+mod proxy_config;
 mod region;
-mod routes;
-mod running;
-mod site;
+mod running_proxy;
 
-pub use region::Proxies;
-pub use site::{GatewayServices, Site};
+pub use dependencies::{GatewayServices, ProxyDependencies};
+pub use region::RegionProxies;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_metrics::Subject;
-use quorate_proxy::{Proxy, Usage};
+use quorate_metrics::MetricSubject;
+use quorate_proxy::{PoolStats, Proxy};
 
 use crate::host::ProxyHost;
 
@@ -13,7 +13,8 @@ pub(crate) async fn record(host: &ProxyHost, proxy: &dyn Proxy) {
     loop {
         let (period, left) = recorder.period();
         let [writer, readers] = proxy.usage();
-        let sum = |figure: fn(&Usage) -> usize| Some((figure(&writer) + figure(&readers)) as f64);
+        let sum =
+            |figure: fn(&PoolStats) -> usize| Some((figure(&writer) + figure(&readers)) as f64);
         let borrows = writer.borrows + readers.borrows;
         let waited = writer.waited + readers.waited;
         let latency = (borrows > before.0)
@@ -39,7 +40,7 @@ pub(crate) async fn record(host: &ProxyHost, proxy: &dyn Proxy) {
             ("DatabaseConnectionsBorrowLatency", "Microseconds", latency),
         ];
         recorder.sample(
-            &[Subject::new("AWS/RDS").with("ProxyName", &host.setup.borrow().name)],
+            &[MetricSubject::new("AWS/RDS").with("ProxyName", &host.setup.borrow().name)],
             period,
             &figures,
         );

@@ -11,32 +11,32 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Endpoint, Txn, key_of};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::Instance;
-use quorate_rds::proxies::{Drain, Proxy, ProxyGateway};
+use quorate_rds::proxies::{GatewayProxyReport, Proxy, ProxyDrainRequest};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::routes::Setup;
-use crate::running::Running;
-use crate::site::Site;
+use crate::dependencies::ProxyDependencies;
+use crate::proxy_config::ProxySetup;
+use crate::running_proxy::RunningProxy;
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
 /// The polling interval while a DB proxy drains its transactions before a planned failover or reboot, and all other clients wait.
 const DRAIN_POLL_EVERY: Duration = Duration::from_millis(5);
 
 /// The DB proxies of one region that this gateway runs.
-pub struct Proxies {
-    site: Arc<Site>,
+pub struct RegionProxies {
+    site: Arc<ProxyDependencies>,
     /// The running proxies, by resource id.
-    running: Mutex<BTreeMap<String, Running>>,
+    running: Mutex<BTreeMap<String, RunningProxy>>,
     /// This gateway's report to the catalog; none while there are no proxies.
-    report: watch::Sender<Option<ProxyGateway>>,
+    report: watch::Sender<Option<GatewayProxyReport>>,
 }
 
-impl Proxies {
+impl RegionProxies {
     /// Starts the region's DB proxies, and reconciles them with the catalog until `stop`.
-    pub fn start(site: Site, stop: CancellationToken) -> Arc<Proxies> {
-        let proxies = Arc::new(Proxies {
+    pub fn start(site: ProxyDependencies, stop: CancellationToken) -> Arc<RegionProxies> {
+        let proxies = Arc::new(RegionProxies {
             site: Arc::new(site),
             running: Mutex::default(),
             report: watch::Sender::default(),
@@ -50,7 +50,7 @@ impl Proxies {
         proxies
     }
 
-    fn running(&self) -> MutexGuard<'_, BTreeMap<String, Running>> {
+    fn running(&self) -> MutexGuard<'_, BTreeMap<String, RunningProxy>> {
         self.running.lock().expect("no holder of the lock panics")
     }
 
@@ -87,7 +87,7 @@ impl Proxies {
         let view = self.site.catalog.view();
         let mut proxies = view.watch(&[key_of::<Proxy>("")]);
         let mut targets = view.watch(&[
-            key_of::<Drain>(""),
+            key_of::<ProxyDrainRequest>(""),
             key_of::<Endpoint>(""),
             key_of::<Instance>(""),
             key_of::<Cluster>(""),
@@ -112,17 +112,18 @@ impl Proxies {
         let view = self.site.catalog.view();
         let now = UnixMillis::now();
         let records = view.list::<Proxy>()?;
-        let gateways = ProxyGateway::alive(view, now)?;
+        let gateways = GatewayProxyReport::alive(view, now)?;
         running.retain(|id, _| records.iter().any(|it| it.record.resource_id == *id));
-        let mut report = ProxyGateway::default();
+        let mut report = GatewayProxyReport::default();
         let mut unfinished = Vec::new();
         let has_proxies = !records.is_empty();
         for stored in records {
             let id = stored.record.resource_id.clone();
-            let setup = Setup::read(view, stored, now)?;
+            let setup = ProxySetup::read(view, stored, now)?;
             let own = match running.entry(id.clone()) {
                 Entry::Occupied(entry) => entry.into_mut(),
-                Entry::Vacant(entry) => match Running::start(self.site.clone(), setup.clone()) {
+                Entry::Vacant(entry) => match RunningProxy::start(self.site.clone(), setup.clone())
+                {
                     Ok(started) => entry.insert(started),
                     Err(error) => {
                         tracing::error!(proxy = setup.name, %error, "a proxy cannot start");
@@ -170,11 +171,11 @@ impl Proxies {
         let mut reports = self.report.subscribe();
         loop {
             let report = reports.borrow_and_update().clone();
-            let mut pause = Duration::from_millis(ProxyGateway::RENEW_MS);
+            let mut pause = Duration::from_millis(GatewayProxyReport::RENEW_MS);
             if let Some(report) = report.clone() {
                 let txn = Txn::new().put(
                     &self.site.gateway,
-                    &ProxyGateway {
+                    &GatewayProxyReport {
                         seen_at: UnixMillis::now(),
                         ..report
                     },

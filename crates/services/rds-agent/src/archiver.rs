@@ -16,21 +16,23 @@ use tokio::task::JoinHandle;
 
 use quorate_archive::{Archive, ArchiveError};
 use quorate_backup::{
-    ArchivedFile, LogRun, PIECE_BYTES_MAX, PieceError, PieceHeader, Slice, write_piece,
+    ArchivedLogFile, LogFileSeries, LogPieceError, LogPieceHeader, LogPieceRange, PIECE_BYTES_MAX,
+    write_piece,
 };
 use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn, next_tick, retry};
-use quorate_engines::{EngineError, LogPart, Logged};
+use quorate_engines::{EngineError, LogFileRange, LogRanges};
 use quorate_rds::decide::backup::automated_of;
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{
-    Archiver, EventCategory, Instance, InstanceBackup, LogOffset, LogPlace, Snapshot, resource_id,
+    ArchivedLogPosition, EventCategory, Instance, InstanceBackup, LogArchiverId, LogOffset,
+    Snapshot, resource_id,
 };
 
-use crate::assignment::Assignment;
-use crate::engine::Server;
-use crate::host::AgentHost;
-use crate::member::Member;
+use crate::assignment::MemberAssignment;
+use crate::dependencies::AgentHost;
+use crate::engine::ServerHandle;
+use crate::member_state::LocalMember;
 
 /// The polling interval for new log.
 const POLL_EVERY: Duration = Duration::from_secs(5);
@@ -46,13 +48,13 @@ const FOLDER_FILES_MAX: u64 = 512;
 const BEHIND_BYTES_MAX: u64 = 1 << 30;
 
 /// The archiving of one engine's log. Ends when it is dropped.
-pub(crate) struct Archiving {
+pub(crate) struct LogArchiverTask {
     task: JoinHandle<()>,
     /// Cuts the pause between two polls short.
     hurry: Arc<Notify>,
 }
 
-impl Drop for Archiving {
+impl Drop for LogArchiverTask {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -67,7 +69,7 @@ enum ArchiverError {
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     #[error(transparent)]
-    Piece(#[from] PieceError),
+    Piece(#[from] LogPieceError),
     #[error("another engine is the primary")]
     Overruled,
     #[error("the archived log has a gap")]
@@ -81,7 +83,7 @@ impl ArchiverError {
     fn is_gap(&self) -> bool {
         matches!(
             self,
-            ArchiverError::Piece(PieceError::Gone(_))
+            ArchiverError::Piece(LogPieceError::Gone(_))
                 | ArchiverError::Engine(
                     EngineError::LogGap { .. } | EngineError::Unexpected { .. }
                 )
@@ -94,13 +96,13 @@ pub(crate) fn is_archived(instance: &Instance) -> bool {
     instance.settings.backup_retention_days > 0
 }
 
-struct Run {
+struct LogArchiverLoop {
     host: Arc<AgentHost>,
     archive: Archive,
     resource_id: String,
     source: LogSource,
     scratch: PathBuf,
-    archiver: Archiver,
+    archiver: LogArchiverId,
     /// The sequence number of the current archive folder. The next field numbers the next log file.
     folders: u64,
     number: u64,
@@ -108,7 +110,7 @@ struct Run {
     folder_since: UnixMillis,
     offset: LogOffset,
     /// The WAL or binlog position up to which the log is archived.
-    at: LogPlace,
+    at: ArchivedLogPosition,
     /// Every commit acknowledged before this time is archived. None until the first log file is stored.
     until: Option<UnixMillis>,
     /// The token from `SqlServer::ended` when the log was last archived. While it is unchanged, no transaction has ended, so no new
@@ -119,12 +121,12 @@ struct Run {
 /// A primary's WAL or binlog, as the archiver reads it.
 #[derive(Clone)]
 struct LogSource {
-    server: Server,
+    server: ServerHandle,
     /// The id of the on-disk copy of the database that the engine runs on.
     copy: String,
 }
 
-impl Member {
+impl LocalMember {
     /// The time before which all of the instance's log is archived; none if its log is not being archived.
     pub(crate) fn archived_until(&self) -> Result<Option<UnixMillis>, CatalogError> {
         let chains = self
@@ -135,7 +137,7 @@ impl Member {
     }
 
     /// Waits a while until all commits so far are archived, before a stop or a deletion that keeps the backups.
-    pub(crate) async fn archive_rest(&self) -> Result<(), CatalogError> {
+    pub(crate) async fn await_log_archived(&self) -> Result<(), CatalogError> {
         let archiving = self.engine.as_ref().and_then(|it| it.archiving.as_ref());
         let Some(archiving) = archiving else {
             return Ok(());
@@ -153,7 +155,10 @@ impl Member {
     }
 
     /// Keeps the primary's log archiver running, if its instance has backups.
-    pub(crate) fn keep_archiving(&mut self, assignment: &Assignment) -> Result<(), EngineError> {
+    pub(crate) fn keep_archiving(
+        &mut self,
+        assignment: &MemberAssignment,
+    ) -> Result<(), EngineError> {
         let archive = self
             .host
             .archive
@@ -188,13 +193,13 @@ impl Member {
         let task = tokio::spawn(async move {
             loop {
                 let run = resource_id("run");
-                let archiver = Archiver { epoch, run };
+                let archiver = LogArchiverId { epoch, run };
                 let taken_on =
-                    |backup: &InstanceBackup| backup.since_upgrade(upgraded).taken_on(&archiver);
+                    |backup: &InstanceBackup| backup.since_upgrade(upgraded).claimed_by(&archiver);
                 let run = match write(&host, &own_id, taken_on).await {
                     Ok(backup) => {
                         let at = (own_id.as_str(), scratch.as_path());
-                        Run::begin(&host, &archive, at, &source, archiver, backup).await
+                        LogArchiverLoop::begin(&host, &archive, at, &source, archiver, backup).await
                     }
                     Err(e) => Err(e),
                 };
@@ -214,12 +219,12 @@ impl Member {
                 tokio::time::sleep(PAUSE).await;
             }
         });
-        engine.archiving = Some(Archiving { task, hurry });
+        engine.archiving = Some(LogArchiverTask { task, hurry });
         Ok(())
     }
 }
 
-impl Run {
+impl LogArchiverLoop {
     /// Resumes log archiving from the position in `backup`, which this archiver has claimed. Without one, begins a new gapless log
     /// chain.
     async fn begin(
@@ -227,17 +232,17 @@ impl Run {
         archive: &Archive,
         (resource_id, scratch): (&str, &std::path::Path),
         source: &LogSource,
-        archiver: Archiver,
+        archiver: LogArchiverId,
         backup: InstanceBackup,
-    ) -> Result<Run, ArchiverError> {
+    ) -> Result<LogArchiverLoop, ArchiverError> {
         let goes_on = quorate_backup::open_chain(&backup.chains).and(backup.end.clone());
         let begins = goes_on.is_none();
         let at = match goes_on {
             Some(at) => at,
             None => source.server.mark(&source.copy).await?.0,
         };
-        let at = at.anew();
-        let mut run = Run {
+        let at = at.restart_position();
+        let mut run = LogArchiverLoop {
             host: host.clone(),
             archive: archive.clone(),
             resource_id: resource_id.to_owned(),
@@ -256,7 +261,7 @@ impl Run {
             // Start the chain of archived log with an empty file, to test the archive. If even that cannot be stored, the engine
             // retains no WAL or binlog for archiving.
             run.source.server.release_archived(&run.at).await?;
-            let nothing = Logged {
+            let nothing = LogRanges {
                 parts: Vec::new(),
                 end: run.at.clone(),
                 left_at: None,
@@ -296,7 +301,7 @@ impl Run {
         tracing::warn!(resource = %self.resource_id, why, "the archived log has a gap from here on");
         self.update_record(|backup| quorate_backup::end_chain(&mut backup.chains, why))
             .await?;
-        let Some(assignment) = Assignment::at(&self.host.catalog, &self.resource_id)? else {
+        let Some(assignment) = MemberAssignment::at(&self.host.catalog, &self.resource_id)? else {
             return Ok(());
         };
         let message = format!(
@@ -318,7 +323,7 @@ impl Run {
         let now = UnixMillis::now();
         let ended = self.source.server.ended(&self.source.copy).await?;
         if ended == self.ended {
-            self.update_record(|backup| quorate_backup::stand_idle(&mut backup.chains, now))
+            self.update_record(|backup| quorate_backup::record_idle_until(&mut backup.chains, now))
                 .await?;
             self.until = Some(now);
             return Ok(());
@@ -328,7 +333,7 @@ impl Run {
             if self.number == FOLDER_FILES_MAX || (self.number > 0 && self.has_later_base()?) {
                 (self.folders, self.number) = (self.folders + 1, 0);
                 self.folder_since = UnixMillis::now();
-                self.at = self.at.clone().anew();
+                self.at = self.at.clone().restart_position();
             }
             let next = self
                 .source
@@ -360,12 +365,12 @@ impl Run {
     /// Uploads a range of the WAL or binlog to the archive as one file, and records that file in the catalog.
     async fn store(
         &mut self,
-        what: Logged<LogPlace>,
+        what: LogRanges<ArchivedLogPosition>,
         marked_at: Option<UnixMillis>,
         until: UnixMillis,
     ) -> Result<(), ArchiverError> {
         let bytes: u64 = what.parts.iter().map(|part| part.bytes).sum();
-        let file = ArchivedFile {
+        let file = ArchivedLogFile {
             folder: format!(
                 "{}/log/{}-{}",
                 InstanceBackup::folder(&self.resource_id),
@@ -380,12 +385,12 @@ impl Run {
         };
         let scratch = self.scratch.clone();
         let paths: Vec<PathBuf> = what.parts.iter().map(|part| part.path.clone()).collect();
-        let slice = |part: &LogPart| Slice {
+        let slice = |part: &LogFileRange| LogPieceRange {
             file: part.name.clone(),
             at: part.at,
             bytes: part.bytes,
         };
-        let header = PieceHeader {
+        let header = LogPieceHeader {
             of: self.resource_id.clone(),
             number: file.number,
             marked_at,
@@ -394,7 +399,7 @@ impl Run {
             slices: what.parts.iter().map(slice).collect(),
         };
         tokio::task::spawn_blocking(move || write_piece(&scratch, &header, &paths)).await??;
-        let run = LogRun {
+        let run = LogFileSeries {
             folder: file.folder.clone(),
             after: file.after,
             end: file.end,

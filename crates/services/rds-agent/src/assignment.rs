@@ -2,25 +2,29 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_control::{Catalog, CatalogError, Endpoint, Leaving, Stored, Txn, View, key_of, retry};
+use quorate_control::{
+    Catalog, CatalogError, DrainingNode, Endpoint, StoredRecord, Txn, View, key_of, retry,
+};
 use quorate_rds::clusters::model::{Cluster, ClusterParameterGroup};
 use quorate_rds::clusters::multi_az::change_endpoints;
-use quorate_rds::clusters::records::{member_endpoint_id, protocol_of};
-use quorate_rds::decide::member::{MemberFacts, UpstreamFacts};
+use quorate_rds::clusters::transitions::{member_endpoint_id, protocol_of};
+use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
 use quorate_rds::decide::upgrade::can_follow;
 use quorate_rds::events::instance_event;
-use quorate_rds::model::{EventCategory, Follower, Instance, OptionGroup, ParameterGroup, Role};
+use quorate_rds::model::{
+    CrossRegionFollower, EventCategory, Instance, OptionGroup, ParameterGroup, TopologyRole,
+};
 use quorate_rds::offerings::AUDIT_OPTION;
-use quorate_rds::parameters::{WantedParameters, may_hold_own_data};
-use quorate_rds::proxies::Interruption;
+use quorate_rds::parameters::{DesiredParameters, may_hold_own_data};
+use quorate_rds::proxies::PlannedInterruption;
 
-use crate::driver::StepError;
-use crate::facts::lineage;
-use crate::host::AgentHost;
+use crate::dependencies::AgentHost;
+use crate::member_inputs::lineage;
+use crate::reconcile_loop::ReconcileError;
 
 /// The catalog records that an agent needs to run one server of a DB instance, as read in one poll.
-pub(crate) struct Assignment {
-    stored: Stored<Instance>,
+pub(crate) struct MemberAssignment {
+    stored: StoredRecord<Instance>,
     pub(crate) group: Option<ParameterGroup>,
     /// The settings of the audit plugin, where the instance's option group has it.
     pub(crate) audit: Option<BTreeMap<String, String>>,
@@ -33,12 +37,12 @@ pub(crate) struct Assignment {
     primary_leaves: bool,
 }
 
-impl Assignment {
+impl MemberAssignment {
     /// Reads the local catalog view; none when no instance has this resource id.
     pub(crate) fn at(
         catalog: &Catalog,
         resource_id: &str,
-    ) -> Result<Option<Assignment>, CatalogError> {
+    ) -> Result<Option<MemberAssignment>, CatalogError> {
         let view = catalog.view();
         let Some(stored) = view
             .lookup(resource_id, |it: &Instance| it.resource_id == resource_id)?
@@ -47,7 +51,7 @@ impl Assignment {
             return Ok(None);
         };
         let followers = view
-            .list::<Follower>()?
+            .list::<CrossRegionFollower>()?
             .into_iter()
             .map(|stored| stored.record);
         let abroad = followers.filter(|follower| follower.source == resource_id);
@@ -72,9 +76,9 @@ impl Assignment {
             None => None,
         };
         let primary = stored.record.topology.primary.as_ref();
-        let leaving = Leaving::nodes(view)?;
+        let leaving = DrainingNode::nodes(view)?;
         let primary_leaves = primary.is_some_and(|primary| leaving.contains(primary));
-        Ok(Some(Assignment {
+        Ok(Some(MemberAssignment {
             stored,
             group,
             audit: options.and_then(|mut group| group.record.options.remove(AUDIT_OPTION)),
@@ -91,9 +95,9 @@ impl Assignment {
         let mut keys = vec![
             key_of::<Instance>(self.id()),
             key_of::<ParameterGroup>(&instance.settings.parameter_group),
-            key_of::<Follower>(""),
+            key_of::<CrossRegionFollower>(""),
         ];
-        keys.extend(instance.order.is_some().then(Interruption::inputs));
+        keys.extend(instance.order.is_some().then(PlannedInterruption::inputs));
         keys.extend(instance.source.as_deref().map(key_of::<Instance>));
         keys
     }
@@ -113,26 +117,26 @@ impl Assignment {
     }
 
     /// Whether a fresh copy in place of this member's might lose something that a user keeps on purpose.
-    pub(crate) fn may_hold_own_data(&self, facts: &MemberFacts) -> bool {
+    pub(crate) fn may_hold_own_data(&self, facts: &MemberStepInputs) -> bool {
         facts.is_replica && may_hold_own_data(self.instance(), self.group.as_ref())
     }
 
-    pub(crate) fn wanted(&self) -> Result<WantedParameters, StepError> {
-        WantedParameters::of(self.instance(), self.group.as_ref())
-            .map_err(|e| StepError::Configuration(e.to_string()))
+    pub(crate) fn wanted(&self) -> Result<DesiredParameters, ReconcileError> {
+        DesiredParameters::of(self.instance(), self.group.as_ref())
+            .map_err(|e| ReconcileError::Configuration(e.to_string()))
     }
 
     /// The desired engine parameters, ignoring the parameter group's values for `names`.
     pub(crate) fn wanted_without(
         &self,
         names: &BTreeSet<String>,
-    ) -> Result<WantedParameters, StepError> {
+    ) -> Result<DesiredParameters, ReconcileError> {
         let mut group = self.group.clone();
         if let Some(group) = &mut group {
             group.withhold(names);
         }
-        WantedParameters::of(self.instance(), group.as_ref())
-            .map_err(|e| StepError::Configuration(e.to_string()))
+        DesiredParameters::of(self.instance(), group.as_ref())
+            .map_err(|e| ReconcileError::Configuration(e.to_string()))
     }
 
     /// Emits an event of the instance.
@@ -141,7 +145,7 @@ impl Assignment {
         host: &AgentHost,
         message: &str,
         category: EventCategory,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let now = quorate_base::UnixMillis::now();
         let (id, event) = instance_event(now, &host.config.owner, self.id(), message, category);
         let txn = Txn::new().put(&id, &event);
@@ -150,10 +154,10 @@ impl Assignment {
 
     /// The primary that this server should replicate from: its own instance's for a standby, and its source's for a read replica.
     /// None while that primary cannot be replicated from.
-    pub(crate) fn upstream(&self, role: Role) -> Option<UpstreamFacts> {
+    pub(crate) fn upstream(&self, role: TopologyRole) -> Option<UpstreamPrimary> {
         let followed = match role {
-            Role::Standby => self.instance(),
-            Role::Primary => {
+            TopologyRole::Standby => self.instance(),
+            TopologyRole::Primary => {
                 let source = self.source.as_ref()?;
                 Some(source).filter(|source| can_follow(self.instance(), source))?
             }
@@ -168,13 +172,13 @@ impl Assignment {
         host: &AgentHost,
         event: Option<(&str, EventCategory)>,
         change: impl Fn(&mut Instance),
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         self.write(host, event, false, change).await
     }
 
     /// Rewrites the instance's record unchanged, to raise its revision. This fences all conditional writes still in flight,
     /// including those from before this node restarted.
-    pub(crate) async fn claim(&self, host: &AgentHost) -> Result<(), StepError> {
+    pub(crate) async fn claim(&self, host: &AgentHost) -> Result<(), ReconcileError> {
         self.write(host, None, true, |_| {}).await
     }
 
@@ -186,10 +190,11 @@ impl Assignment {
         draft: Option<(&str, EventCategory)>,
         insist: bool,
         change: impl Fn(&mut Instance),
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let written = retry(|| async {
             let read = host.catalog.read::<Instance>(self.id()).await?;
-            let same = |r: &Stored<Instance>| r.record.resource_id == self.instance().resource_id;
+            let same =
+                |r: &StoredRecord<Instance>| r.record.resource_id == self.instance().resource_id;
             let Some(read) = read.filter(same) else {
                 return Ok(());
             };
@@ -229,13 +234,13 @@ fn group_of(view: &View, instance: &Instance) -> Result<Option<ParameterGroup>, 
 }
 
 /// The address and epoch of an instance's primary, if it is ready for replicas to connect.
-pub(crate) fn upstream_of(followed: &Instance) -> Option<UpstreamFacts> {
+pub(crate) fn upstream_of(followed: &Instance) -> Option<UpstreamPrimary> {
     let topology = &followed.topology;
     let address = topology
         .primary_member()?
         .address
         .filter(|_| topology.is_followable())?;
-    Some(UpstreamFacts {
+    Some(UpstreamPrimary {
         address,
         lineage: lineage(followed),
     })

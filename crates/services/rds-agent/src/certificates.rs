@@ -5,25 +5,25 @@ use std::io;
 use quorate_base::Revision;
 use quorate_control::{DIRECTORY_ID, certificate_names};
 use quorate_engines::{EngineError, MemberPaths, SqlServer, TlsPem};
-use quorate_rds::regions::Trust;
-use quorate_region::{Directory, IssuedCertificate};
+use quorate_rds::cross_region::CertificateInputs;
+use quorate_region::{IssuedCertificate, NodeDirectory};
 
-use crate::driver::StepError;
-use crate::host::AgentHost;
+use crate::dependencies::AgentHost;
+use crate::reconcile_loop::ReconcileError;
 
 const DOING: &str = "make a certificate";
 
 /// Keeps a member's certificates up to date while replicas come and go.
 #[derive(Default)]
-pub struct Certificates {
+pub struct MemberCertificates {
     /// The inputs from which the server's TLS certificates were made at the last poll. The certificate files, and any server
     /// started since, reflect at least these.
-    current: Option<Trust>,
+    current: Option<CertificateInputs>,
     /// The revision of the region's host directory at the last poll. A new host adds a name to the certificates.
     directory: Option<Revision>,
 }
 
-impl Certificates {
+impl MemberCertificates {
     /// Refreshes the certificates. Call it at each poll, before a server may start. A failure is logged and tried again: it must
     /// not hold up a failover.
     pub async fn keep(
@@ -33,10 +33,13 @@ impl Certificates {
         resource_id: &str,
         server: Option<&dyn SqlServer>,
     ) {
-        let directory = host.catalog.view().revision_of::<Directory>(DIRECTORY_ID);
+        let directory = host
+            .catalog
+            .view()
+            .revision_of::<NodeDirectory>(DIRECTORY_ID);
         let has_new_names = std::mem::replace(&mut self.directory, directory) != directory;
         let renewed = async {
-            let trust = Trust::of(host.catalog.view(), resource_id)?;
+            let trust = CertificateInputs::of(host.catalog.view(), resource_id)?;
             if (has_new_names || self.current.as_ref() != Some(&trust))
                 && paths.server_tls().cert.exists()
             {
@@ -53,7 +56,7 @@ impl Certificates {
                     server.reload_certificates().await?;
                 }
             }
-            Ok::<_, StepError>(trust)
+            Ok::<_, ReconcileError>(trust)
         };
         let complain =
             |error| tracing::warn!(resource = resource_id, %error, "certificates were not renewed");
@@ -68,13 +71,17 @@ pub fn prepare_folder(
     resource_id: &str,
 ) -> Result<(), EngineError> {
     paths.prepare(&host.account)?;
-    let trust = Trust::of(host.catalog.view(), resource_id).map_err(io::Error::other);
+    let trust = CertificateInputs::of(host.catalog.view(), resource_id).map_err(io::Error::other);
     let trust = trust.map_err(EngineError::io(DOING))?;
     write_server(host, paths, &trust)?;
     write_client(host, paths, &trust)
 }
 
-fn write_server(host: &AgentHost, paths: &MemberPaths, trust: &Trust) -> Result<(), EngineError> {
+fn write_server(
+    host: &AgentHost,
+    paths: &MemberPaths,
+    trust: &CertificateInputs,
+) -> Result<(), EngineError> {
     let names = certificate_names(
         host.catalog.view(),
         &host.config.endpoint_names,
@@ -89,7 +96,11 @@ fn write_server(host: &AgentHost, paths: &MemberPaths, trust: &Trust) -> Result<
     paths.write_server_tls(&host.account, &pem(server))
 }
 
-fn write_client(host: &AgentHost, paths: &MemberPaths, trust: &Trust) -> Result<(), EngineError> {
+fn write_client(
+    host: &AgentHost,
+    paths: &MemberPaths,
+    trust: &CertificateInputs,
+) -> Result<(), EngineError> {
     let client = trust.client(&host.issuer).map_err(EngineError::io(DOING))?;
     paths.write_client_tls(&host.account, &pem(client))
 }

@@ -6,34 +6,34 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use quorate_backup::LogRun;
-use quorate_control::Progress;
-use quorate_engines::trial::TrialBench;
+use quorate_backup::LogFileSeries;
+use quorate_control::ReconcileOutcome;
+use quorate_engines::smoke_test::SmokeTestEnvironment;
 use quorate_engines::{
-    Checksums, Comparison, EngineAccount, EngineError, LogPlace, MemberPaths, SettingInfo,
-    SqlServer, UpgradeTool,
+    ArchivedLogPosition, ChecksumComparison, EngineAccount, EngineError, MemberPaths, SettingInfo,
+    SqlServer, TableChecksums, UpgradeTool,
 };
-use quorate_integrity::{BadPage, ExtentCheck, LogScan, PageFormat};
-use quorate_rds::decide::member::{MemberFacts, UpstreamFacts};
-use quorate_rds::model::{LogOffset, MajorUpgrade, RestoreLog, Snapshot};
-use quorate_rds::offerings::Program;
+use quorate_integrity::{BadPage, ExtentCheckDepth, LogScanResult, PageFormat};
+use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
+use quorate_rds::model::{LogOffset, LogToReplay, MajorUpgrade, Snapshot};
+use quorate_rds::offerings::EngineProgram;
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
-use crate::host::AgentHost;
+use crate::assignment::MemberAssignment;
+use crate::dependencies::AgentHost;
+use crate::engine_start::EngineStartOptions;
 use crate::log_check::LogEnd;
-use crate::member::{Engine, Member};
-use crate::mysql::Mysql;
-use crate::postgres::Postgres;
+use crate::member_state::{LocalMember, RunningEngine};
+use crate::mysql::MysqlEngine;
+use crate::postgres::PostgresEngine;
+use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::SnapshotError;
-use crate::starts::Start;
-use crate::taking::{Source, Wanted};
+use crate::snapshot_attempt::{SnapshotDataSource, SnapshotOptions};
 
 /// The engine-specific operations on a DB instance's data that need no running server.
 #[async_trait]
 pub(crate) trait InstanceEngine: Sync {
     /// Whether the member's folder holds a whole database.
-    fn holds_data(&self, member: &Member) -> Result<bool, EngineError>;
+    fn holds_data(&self, member: &LocalMember) -> Result<bool, EngineError>;
 
     /// The size of the member's data that counts against its allocated storage. This call does blocking I/O.
     fn data_bytes(&self, paths: &MemberPaths, account: &EngineAccount) -> Result<u64, EngineError>;
@@ -42,45 +42,49 @@ pub(crate) trait InstanceEngine: Sync {
     async fn describe(
         &self,
         host: &AgentHost,
-        bench: &TrialBench,
+        bench: &SmokeTestEnvironment,
         version: &str,
     ) -> Result<Vec<SettingInfo>, String>;
 
     /// Initializes an empty database in the member's data folder.
-    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
+    async fn make_files(
+        &self,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError>;
 
     /// Whether a starting primary must wait for its synchronous standby from its very first commit.
     async fn waits_from_start(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<bool, StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<bool, ReconcileError>;
 
     /// How far crash recovery would get in the member's data folder, by the checksums; none if the files do not tell.
     async fn scan_log(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<Option<LogScan>, StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<Option<LogScanResult>, ReconcileError>;
 
     /// Whether a standby's files lack log that it had received, and that crash recovery does not read.
-    async fn lacks_received_log(&self, member: &Member) -> Result<bool, StepError>;
+    async fn lacks_received_log(&self, member: &LocalMember) -> Result<bool, ReconcileError>;
 
     /// Records what the data files have durably. `recorded` is the last call's result, by which the engine skips needless work.
     async fn record_checkpoint(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         recorded: Option<u64>,
-    ) -> Result<Option<u64>, StepError>;
+    ) -> Result<Option<u64>, ReconcileError>;
 
     /// The files that lack something of that record.
     async fn lost_files(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        check: ExtentCheck,
-    ) -> Result<Vec<BadPage>, StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        check: ExtentCheckDepth,
+    ) -> Result<Vec<BadPage>, ReconcileError>;
 
     /// The major version of a data folder; none if the folder holds no whole database. Blocks.
     fn major_version_of(&self, data: &Path) -> Result<Option<String>, EngineError>;
@@ -88,123 +92,123 @@ pub(crate) trait InstanceEngine: Sync {
     /// Writes the archived log from the position `from` on into the member's own log. False if that cannot be done.
     async fn mend_log(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        archived: &[LogRun<LogOffset>],
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        archived: &[LogFileSeries<LogOffset>],
         from: u64,
-    ) -> Result<bool, StepError>;
+    ) -> Result<bool, ReconcileError>;
 
     /// The format of the member's pages; none if they have no checksums.
     async fn page_format(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<Option<&'static dyn PageFormat>, StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<Option<&'static dyn PageFormat>, ReconcileError>;
 
     /// The pages that a running member lacks although no checksum shows it, in all files or in those that are named.
     async fn lost_pages(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         only: Option<&[PathBuf]>,
         bytes_per_s: u64,
-    ) -> Result<Vec<BadPage>, StepError>;
+    ) -> Result<Vec<BadPage>, ReconcileError>;
 
     /// Has a running member write its changed pages, if [`InstanceEngine::lost_pages`] can then judge more of them.
     async fn prepare_scrub(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<(), StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError>;
 
     /// The end of the WAL or binlog in the member's data folder, as far as `scan` has found it intact; none if it cannot be
     /// determined from the files.
     async fn log_end(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        scan: Option<LogScan>,
-    ) -> Result<Option<LogEnd>, StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        scan: Option<LogScanResult>,
+    ) -> Result<Option<LogEnd>, ReconcileError>;
 
     /// Whether this member's log files end before `archived`, although that position was archived from this very copy of the data.
     async fn ends_before(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        scan: Option<LogScan>,
-        archived: &LogPlace,
-    ) -> Result<bool, StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        scan: Option<LogScanResult>,
+        archived: &ArchivedLogPosition,
+    ) -> Result<bool, ReconcileError>;
 
     /// Starts a server, omitting the parameters in `without`, and waits until it accepts connections.
     async fn launch(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        start: &Start,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        start: &EngineStartOptions,
         without: &BTreeSet<String>,
-    ) -> Result<Engine, StepError>;
+    ) -> Result<RunningEngine, ReconcileError>;
 
     /// Starts or continues copying the primary's data to build a standby or replica.
     async fn copy(
         &self,
-        member: &mut Member,
-        assignment: &Assignment,
-        from: &UpstreamFacts,
-    ) -> Result<Progress, StepError>;
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        from: &UpstreamPrimary,
+    ) -> Result<ReconcileOutcome, ReconcileError>;
 
     /// Rewinds or recopies a member's data, so that it can replicate from a primary whose log has diverged from its own.
     async fn realign(
         &self,
-        member: &mut Member,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-        to: &UpstreamFacts,
-    ) -> Result<(), StepError>;
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+        to: &UpstreamPrimary,
+    ) -> Result<(), ReconcileError>;
 
     /// Polls a standby or replica whose server fails to start. Its data is copied afresh, as when replication stalls.
     async fn watch_unstarted(
         &self,
-        member: &mut Member,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-    ) -> Result<Progress, StepError>;
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+    ) -> Result<ReconcileOutcome, ReconcileError>;
 
     /// Runs the backup tool's prepare phase on a snapshot that was stored without it.
     async fn prepare_copy(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         place: &MemberPaths,
-    ) -> Result<(), StepError>;
+    ) -> Result<(), ReconcileError>;
 
     /// Replays the archived log on the restored data in the folder `place`, on a temporary server that clients cannot reach. It
     /// stops at the target time in `log`, or at the point in time of `sums` if that is earlier.
     async fn replay(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         place: &MemberPaths,
-        log: &RestoreLog,
-        sums: Option<&mut Checksums>,
-    ) -> Result<(), StepError>;
+        log: &LogToReplay,
+        sums: Option<&mut TableChecksums>,
+    ) -> Result<(), ReconcileError>;
 
     /// Keeps the log that a read replica had received, and not applied, out of its restored snapshot in the folder `place`.
     async fn drop_unapplied(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         place: &MemberPaths,
-    ) -> Result<(), StepError>;
+    ) -> Result<(), ReconcileError>;
 
     /// Verifies the restored data in the folder `place`: starts a server on it, compares it with the source's checksums, and reads
     /// all data.
     async fn scan_through(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         place: &MemberPaths,
-        sums: &Checksums,
-    ) -> Result<Comparison, StepError>;
+        sums: &TableChecksums,
+    ) -> Result<ChecksumComparison, ReconcileError>;
 }
 
 /// A running server of an instance.
@@ -213,9 +217,9 @@ pub(crate) trait InstanceServer: SqlServer {
     /// Creates the SQL accounts and the first database of a new instance. It is idempotent.
     async fn make_accounts(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<(), StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError>;
 
     /// Makes data that was restored from a read replica's backup that of a primary.
     async fn leave_source(&self) -> Result<(), EngineError> {
@@ -223,73 +227,80 @@ pub(crate) trait InstanceServer: SqlServer {
     }
 
     /// Updates the SQL roles after a major version upgrade.
-    async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
+    async fn renew_roles(
+        &self,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError>;
 
     /// Prepares a new primary to accept replicas.
     async fn admit_followers(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<(), StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError>;
 
     /// Runs the engine-specific part of one periodic supervision pass over a primary.
-    async fn lead_round(
+    async fn reconcile_primary(
         self: Arc<Self>,
-        member: &mut Member,
-        assignment: &Assignment,
-    ) -> Result<Progress, StepError>;
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<ReconcileOutcome, ReconcileError>;
 
     /// Runs the engine-specific part of one periodic supervision pass over a standby or replica.
     async fn follow_round(
         self: Arc<Self>,
-        member: &mut Member,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-    ) -> Result<Progress, StepError>;
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+    ) -> Result<ReconcileOutcome, ReconcileError>;
 
     /// Promotes a standby or replica to primary, after it has applied all log that it received.
     async fn take_over(
         &self,
-        member: &mut Member,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-    ) -> Result<(), StepError>;
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+    ) -> Result<(), ReconcileError>;
 
     /// Whether this attempt at a snapshot streams to the archive, without staging a copy on the node's disk. A slow archive can
     /// make a stream fail, as the engine keeps only so much log for it.
-    fn streams_snapshot(&self, member: &Member, snapshot: &Snapshot)
-    -> Result<bool, SnapshotError>;
+    fn streams_snapshot(
+        &self,
+        member: &LocalMember,
+        snapshot: &Snapshot,
+    ) -> Result<bool, SnapshotError>;
 
     /// Prepares the engine-specific method that copies the data for one snapshot attempt.
     async fn snapshot_source(
         self: Arc<Self>,
-        member: &Member,
-        assignment: &Assignment,
-        wanted: Wanted<'_>,
-    ) -> Result<Box<dyn Source>, SnapshotError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        wanted: SnapshotOptions<'_>,
+    ) -> Result<Box<dyn SnapshotDataSource>, SnapshotError>;
 
     /// The tool that upgrades this server's data to another major version, in a copy in the folder `place`.
     fn upgrade_tool(
         self: Arc<Self>,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         wanted: &MajorUpgrade,
         place: &MemberPaths,
-    ) -> Result<Arc<dyn UpgradeTool>, StepError>;
+    ) -> Result<Arc<dyn UpgradeTool>, ReconcileError>;
 }
 
 /// A shared handle to a member's running database server.
-pub(crate) type Server = Arc<dyn InstanceServer>;
+pub(crate) type ServerHandle = Arc<dyn InstanceServer>;
 
 /// The implementation (PostgreSQL, or MySQL and MariaDB) for an engine version.
 pub(crate) fn engine_of(engine_version: &str) -> &'static dyn InstanceEngine {
-    match Program::of_version(engine_version) {
-        Program::Postgres => &Postgres,
-        Program::Mariadb | Program::Mysql => &Mysql,
+    match EngineProgram::of_version(engine_version) {
+        EngineProgram::Postgres => &PostgresEngine,
+        EngineProgram::Mariadb | EngineProgram::Mysql => &MysqlEngine,
     }
 }
 
-impl Assignment {
+impl MemberAssignment {
     /// The instance's engine.
     pub(crate) fn engine(&self) -> &'static dyn InstanceEngine {
         engine_of(&self.instance().settings.engine_version)

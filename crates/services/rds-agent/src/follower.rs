@@ -1,22 +1,22 @@
 //! Supervision of a standby or a read replica.
 
-use quorate_control::Progress;
-use quorate_rds::decide::member::MemberFacts;
-use quorate_rds::decide::renewal::{RenewalStep, decide_standby_renewal};
-use quorate_rds::model::{EngineState, EventCategory, Instance, Order};
-use quorate_rds::proxies::Interruption;
+use quorate_control::ReconcileOutcome;
+use quorate_rds::decide::member::MemberStepInputs;
+use quorate_rds::decide::rolling_restart::{RollingRestartStep, decide_standby_renewal};
+use quorate_rds::model::{EngineState, EventCategory, Instance, InstanceOperation};
+use quorate_rds::proxies::PlannedInterruption;
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
-use crate::member::Member;
+use crate::assignment::MemberAssignment;
+use crate::member_state::LocalMember;
+use crate::reconcile_loop::ReconcileError;
 
-impl Member {
+impl LocalMember {
     /// One supervision pass of a standby or replica: reconciles its upstream and parameters, and reports its lag.
     pub(crate) async fn supervise_follower(
         &mut self,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-    ) -> Result<Progress, StepError> {
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         if let Some(progress) = self.restart_reader(assignment).await? {
             return Ok(progress);
         }
@@ -25,27 +25,33 @@ impl Member {
         }
         match self.engine.as_ref().map(|engine| engine.server.clone()) {
             Some(server) => server.follow_round(self, assignment, facts).await,
-            None => Ok(Progress::Done),
+            None => Ok(ReconcileOutcome::Done),
         }
     }
 
     /// Whether proxies still have transactions on this reader of a Multi-AZ DB cluster. Asks them to finish.
     pub(crate) async fn awaits_proxies(
         &mut self,
-        assignment: &Assignment,
-    ) -> Result<bool, StepError> {
-        let Some(restart) = Interruption::reader(assignment.instance(), &self.host.config.node)
-            .filter(|_| self.engine.is_some())
+        assignment: &MemberAssignment,
+    ) -> Result<bool, ReconcileError> {
+        let Some(restart) =
+            PlannedInterruption::reader(assignment.instance(), &self.host.config.node)
+                .filter(|_| self.engine.is_some())
         else {
             return Ok(false);
         };
-        self.inputs.push(Interruption::inputs());
+        self.inputs.push(PlannedInterruption::inputs());
         Ok(!restart.request(&self.host.catalog).await?)
     }
 
     /// Lets proxies use this reader again, once it accepts connections.
-    pub(crate) async fn release_proxies(&self, assignment: &Assignment) -> Result<(), StepError> {
-        if let Some(restart) = Interruption::reader(assignment.instance(), &self.host.config.node) {
+    pub(crate) async fn release_proxies(
+        &self,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
+        if let Some(restart) =
+            PlannedInterruption::reader(assignment.instance(), &self.host.config.node)
+        {
             restart.finish(&self.host.catalog).await?;
         }
         Ok(())
@@ -54,9 +60,9 @@ impl Member {
     /// Restarts a standby with a new instance class or minor version. None if there is nothing to do.
     async fn renew_standby(
         &mut self,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-    ) -> Result<Option<Progress>, StepError> {
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+    ) -> Result<Option<ReconcileOutcome>, ReconcileError> {
         let instance = assignment.instance();
         let Some(engine) = self
             .engine
@@ -71,40 +77,40 @@ impl Member {
         let order = instance.order.as_ref();
         let node = &self.host.config.node;
         match decide_standby_renewal(&instance.topology, order, node, is_outdated) {
-            RenewalStep::Keep => return Ok(None),
-            RenewalStep::Restart => {
+            RollingRestartStep::Keep => return Ok(None),
+            RollingRestartStep::Restart => {
                 if self.awaits_proxies(assignment).await? {
-                    return Ok(Some(Progress::Waiting));
+                    return Ok(Some(ReconcileOutcome::Waiting));
                 }
                 self.report_state(EngineState::Starting, facts, None);
                 self.restart(None).await?;
                 self.release_proxies(assignment).await?;
             }
-            RenewalStep::HandOver => {
+            RollingRestartStep::HandOver => {
                 assignment
                     .change(&self.host, None, |now| {
                         if now.order == instance.order && now.settings == *settings {
-                            now.order = Some(Order::HandOver);
+                            now.order = Some(InstanceOperation::HandOver);
                         }
                     })
                     .await?;
             }
         }
-        Ok(Some(Progress::Done))
+        Ok(Some(ReconcileOutcome::Done))
     }
 
     /// Restarts a reader of a Multi-AZ DB cluster when a user has ordered it.
     async fn restart_reader(
         &mut self,
-        assignment: &Assignment,
-    ) -> Result<Option<Progress>, StepError> {
+        assignment: &MemberAssignment,
+    ) -> Result<Option<ReconcileOutcome>, ReconcileError> {
         let zone = Some(self.host.config.node.zone());
         let form = assignment.instance().cluster.as_ref();
         if form.is_none_or(|form| form.restart != zone) {
             return Ok(None);
         }
         if self.awaits_proxies(assignment).await? {
-            return Ok(Some(Progress::Waiting));
+            return Ok(Some(ReconcileOutcome::Waiting));
         }
         assignment
             .change(&self.host, None, |instance| {
@@ -115,14 +121,14 @@ impl Member {
             .await?;
         self.restart(None).await?;
         self.release_proxies(assignment).await?;
-        Ok(Some(Progress::Done))
+        Ok(Some(ReconcileOutcome::Done))
     }
 
     /// Opens a read replica's endpoint; restarts its engine when a reboot was requested.
     pub(crate) async fn open_replica(
         &mut self,
-        assignment: &Assignment,
-    ) -> Result<bool, StepError> {
+        assignment: &MemberAssignment,
+    ) -> Result<bool, ReconcileError> {
         let instance = assignment.instance();
         let epoch = instance.topology.epoch;
         if !instance.topology.is_serving() || !instance.topology.is_followable() || self.rebooting {
@@ -139,7 +145,7 @@ impl Member {
                         return;
                     }
                     instance.topology.become_followable(epoch);
-                    if rebooted && instance.order == Some(Order::Reboot) {
+                    if rebooted && instance.order == Some(InstanceOperation::Reboot) {
                         instance.order = None;
                     }
                     instance.parameters_applied = instance.parameters_applied.restarted(&digest);
@@ -148,7 +154,7 @@ impl Member {
             self.rebooting = false;
             return Ok(true);
         }
-        if instance.order == Some(Order::Reboot) {
+        if instance.order == Some(InstanceOperation::Reboot) {
             self.restart(instance.order.as_ref()).await?;
             return Ok(true);
         }
@@ -158,9 +164,9 @@ impl Member {
     /// Records why this read replica cannot follow its source and is not copied afresh, or that this is over.
     pub(crate) async fn note_broken(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         why: Option<String>,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let is_broken = why.is_some();
         if is_broken != assignment.instance().is_replication_broken {
             let message =
@@ -175,9 +181,9 @@ impl Member {
     /// Records whether a user has paused this read replica.
     pub(crate) async fn note_pause(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         is_paused: bool,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         if is_paused != assignment.instance().is_replication_paused {
             let note = |instance: &mut Instance| instance.is_replication_paused = is_paused;
             assignment.change(&self.host, None, note).await?;

@@ -11,15 +11,15 @@ use tokio::time::Instant;
 use quorate_backup::open_chain;
 use quorate_base::NodeId;
 use quorate_engines::EngineError;
-use quorate_integrity::LogScan;
-use quorate_rds::decide::member::CopyFacts;
-use quorate_region::transport::{Requester, Router};
+use quorate_integrity::LogScanResult;
+use quorate_rds::decide::member::ObservedDataState;
+use quorate_region::transport::{RpcPeer, RpcRouter};
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
-use crate::facts::lineage;
-use crate::host::AgentHost;
-use crate::member::Member;
+use crate::assignment::MemberAssignment;
+use crate::dependencies::AgentHost;
+use crate::member_inputs::lineage;
+use crate::member_state::LocalMember;
+use crate::reconcile_loop::ReconcileError;
 
 const METHOD: &str = "rds.log-end";
 /// The timeout for the standby's node to report the end of its log. It can be short: the stamp on the node's disk already detects a
@@ -32,9 +32,9 @@ const RETRY: Duration = Duration::from_millis(100);
 pub(crate) struct LogEnd(pub(crate) u64);
 
 /// Registers the RPC with which a primary asks for the log end of its standby on this node.
-pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
+pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
     let host = host.clone();
-    router.on(METHOD, move |_: Requester, resource_id: String| {
+    router.on(METHOD, move |_: RpcPeer, resource_id: String| {
         let host = host.clone();
         async move {
             standby_end(&host, &resource_id)
@@ -47,12 +47,14 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
 async fn standby_end(
     host: &Arc<AgentHost>,
     resource_id: &str,
-) -> Result<Option<LogEnd>, StepError> {
-    let Some(assignment) = Assignment::at(&host.catalog, resource_id)? else {
+) -> Result<Option<LogEnd>, ReconcileError> {
+    let Some(assignment) = MemberAssignment::at(&host.catalog, resource_id)? else {
         return Ok(None);
     };
-    let member = super::run::member(host, resource_id)?;
-    if member.copy(assignment.instance())? != CopyFacts::Followed(lineage(assignment.instance())) {
+    let member = super::main_loop::member(host, resource_id)?;
+    if member.copy(assignment.instance())?
+        != ObservedDataState::Followed(lineage(assignment.instance()))
+    {
         return Ok(None);
     }
     assignment
@@ -61,7 +63,7 @@ async fn standby_end(
         .await
 }
 
-impl Member {
+impl LocalMember {
     /// Whether the agents on another node answer.
     pub(crate) async fn answers(&self, node: &NodeId) -> bool {
         let call = self
@@ -73,9 +75,9 @@ impl Member {
 
     pub(crate) async fn is_behind_archive(
         &self,
-        assignment: &Assignment,
-        scan: Option<LogScan>,
-    ) -> Result<bool, StepError> {
+        assignment: &MemberAssignment,
+        scan: Option<LogScanResult>,
+    ) -> Result<bool, ReconcileError> {
         let backup = self
             .backup()?
             .map(|stored| stored.record)
@@ -99,9 +101,9 @@ impl Member {
 
     pub(crate) async fn is_behind_standby(
         &self,
-        assignment: &Assignment,
-        scan: Option<LogScan>,
-    ) -> Result<bool, StepError> {
+        assignment: &MemberAssignment,
+        scan: Option<LogScanResult>,
+    ) -> Result<bool, ReconcileError> {
         let Some(theirs) = self.standby_end(assignment).await? else {
             return Ok(false);
         };
@@ -112,8 +114,8 @@ impl Member {
     /// The end of the log of the standby in sync; none if there is none, or its node does not tell in time.
     pub(crate) async fn standby_end(
         &self,
-        assignment: &Assignment,
-    ) -> Result<Option<LogEnd>, StepError> {
+        assignment: &MemberAssignment,
+    ) -> Result<Option<LogEnd>, ReconcileError> {
         let topology = &assignment.instance().topology;
         let Some((standby, _)) = topology.standby().filter(|_| topology.in_sync) else {
             return Ok(None);
@@ -139,7 +141,7 @@ impl Member {
 /// Runs a blocking read of WAL or binlog files off the async threads.
 pub(crate) async fn read_log<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, EngineError> + Send + 'static,
-) -> Result<T, StepError> {
+) -> Result<T, ReconcileError> {
     let read = tokio::task::spawn_blocking(read).await;
     Ok(read.map_err(|error| EngineError::io("read the log")(error.into()))??)
 }

@@ -8,25 +8,25 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_engines::logs::LogFolder;
 use quorate_engines::{EngineAccount, EngineError};
-use quorate_rds::logs::{LOGS_METHOD, LogOwner, LogQuestion, read_logs};
-use quorate_region::transport::{Requester, Router};
+use quorate_rds::log_file_rpc::{LOGS_METHOD, LogFileOwner, LogFileRequest, read_logs};
+use quorate_region::transport::{RpcPeer, RpcRouter};
 
-use crate::host::AgentHost;
+use crate::dependencies::AgentHost;
 
 /// The interval between checks of the logs' sizes. A check also runs at the start of each hour.
 const KEEP_EVERY: Duration = Duration::from_secs(5);
 const HOUR_MS: u64 = 3_600_000;
 
 /// Registers the RPC handler that lists and reads log files.
-pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
+pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
     let host = host.clone();
-    router.on(LOGS_METHOD, move |_: Requester, question: LogQuestion| {
+    router.on(LOGS_METHOD, move |_: RpcPeer, question: LogFileRequest| {
         let host = host.clone();
         async move {
             let config = &host.config;
             let (members, id) = match &question.owner {
-                LogOwner::Instance(id) => (&config.folder, id),
-                LogOwner::ClusterMember(id) => (&config.clusters, id),
+                LogFileOwner::Instance(id) => (&config.folder, id),
+                LogFileOwner::ClusterMember(id) => (&config.clusters, id),
             };
             let logs = LogFolder::new(members, id).ok_or("no member has this name")?;
             let node = config.node.clone();
@@ -74,7 +74,7 @@ fn keep_all(members: &Path, account: &EngineAccount) -> Vec<(PathBuf, EngineErro
     // A missing folder has no members yet: the agent that runs the members creates it.
     let entries = std::fs::read_dir(members).into_iter().flatten().flatten();
     let keep = |name: String| {
-        let kept = LogFolder::new(members, &name)?.keep(account, now.0);
+        let kept = LogFolder::new(members, &name)?.index_and_trim(account, now.0);
         Some((members.join(name), kept.err()?))
     };
     entries

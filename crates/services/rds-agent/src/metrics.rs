@@ -6,22 +6,24 @@ use std::time::Instant;
 
 use tokio::task::JoinSet;
 
-use quorate_control::{CatalogError, Stored};
-use quorate_engines::{Activity, EngineError, HostUsage, IoTime, LogUsage, SqlServer, Usage};
-use quorate_metrics::Subject;
+use quorate_control::{CatalogError, StoredRecord};
+use quorate_engines::{
+    EngineError, EngineResourceUsage, HostUsage, IoTime, LogUsage, ServerActivityStats, SqlServer,
+};
+use quorate_metrics::MetricSubject;
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::model::{Instance, Role, cluster_named};
+use quorate_rds::model::{Instance, TopologyRole, cluster_named};
 use quorate_rds::offerings::{InstanceClass, find_class};
 
-use crate::disk::disk_of;
-use crate::host::AgentHost;
-use crate::quota::local_storage;
+use crate::dependencies::AgentHost;
+use crate::disk_reserve::disk_of;
+use crate::temp_file_quota::local_storage;
 
 /// The CloudWatch dimensions under which a DB instance's metrics are reported. `cluster` has the identifier of its DB cluster, if
 /// any, and whether the instance is that cluster's writer.
 #[must_use]
-pub fn metric_subjects(instance: &str, cluster: Option<(&str, bool)>) -> Vec<Subject> {
-    let rds = Subject::new("AWS/RDS");
+pub fn metric_subjects(instance: &str, cluster: Option<(&str, bool)>) -> Vec<MetricSubject> {
+    let rds = MetricSubject::new("AWS/RDS");
     let mut subjects = vec![rds.with("DBInstanceIdentifier", instance)];
     if let Some((id, writes)) = cluster {
         let cluster = rds.with("DBClusterIdentifier", id);
@@ -34,8 +36,8 @@ pub fn metric_subjects(instance: &str, cluster: Option<(&str, bool)>) -> Vec<Sub
 }
 
 /// The metric dimensions and instance class of an engine that users see as a DB instance.
-struct Named {
-    subjects: Vec<Subject>,
+struct MetricDimensions {
+    subjects: Vec<MetricSubject>,
     class: InstanceClass,
     cpus: f64,
     is_aurora: bool,
@@ -61,29 +63,32 @@ pub async fn report_metrics(host: Arc<AgentHost>) {
 
 /// Reports one engine's metrics. The reference is weak, because an engine ends when its owner lets go of it.
 async fn watch(host: Arc<AgentHost>, resource_id: String, server: std::sync::Weak<dyn SqlServer>) {
-    let mut last = Last::default();
+    let mut last = PreviousCounters::default();
     loop {
         let (at_s, rest) = host.recorder.period();
         tokio::time::sleep(rest).await;
-        match (named(&host, &resource_id), server.upgrade()) {
+        match (dimensions_of(&host, &resource_id), server.upgrade()) {
             (Ok(Some(named)), Some(server)) => {
                 if let Err(error) = last.measure(&host, &named, &*server, at_s).await {
                     tracing::debug!(resource = resource_id, %error, "an engine's metrics lack a minute");
                 }
             }
             (Err(error), _) => tracing::warn!(%error, "an engine's metrics have no name"),
-            _ => last = Last::default(),
+            _ => last = PreviousCounters::default(),
         }
     }
 }
 
 /// Looks up the DB instance under which an engine's CloudWatch metrics are reported. None for a Multi-AZ standby, which users do
 /// not see.
-fn named(host: &AgentHost, resource_id: &str) -> Result<Option<Named>, CatalogError> {
+fn dimensions_of(
+    host: &AgentHost,
+    resource_id: &str,
+) -> Result<Option<MetricDimensions>, CatalogError> {
     let view = host.catalog.view();
     let node = &host.config.node;
-    let of_instance = |Stored { id, record, .. }: Stored<Instance>| {
-        let leads = record.topology.role_of(node)? == Role::Primary;
+    let of_instance = |StoredRecord { id, record, .. }: StoredRecord<Instance>| {
+        let leads = record.topology.role_of(node)? == TopologyRole::Primary;
         let subjects = match &record.cluster {
             Some(form) => metric_subjects(
                 &form.instance_on(node)?.id,
@@ -92,14 +97,14 @@ fn named(host: &AgentHost, resource_id: &str) -> Result<Option<Named>, CatalogEr
             None => leads.then(|| metric_subjects(&id, None))?,
         };
         let class = find_class(&record.settings.class)?;
-        Some(Named {
+        Some(MetricDimensions {
             subjects,
             cpus: class.vcpus.into(),
             class,
             is_aurora: false,
         })
     };
-    let of_cluster = |Stored { id, record, .. }: Stored<Cluster>| {
+    let of_cluster = |StoredRecord { id, record, .. }: StoredRecord<Cluster>| {
         let (name, member) = record
             .members
             .iter()
@@ -108,7 +113,7 @@ fn named(host: &AgentHost, resource_id: &str) -> Result<Option<Named>, CatalogEr
         let cpus = record
             .scaling_of(member)
             .map_or(class.vcpus.into(), |scaling| scaling.max.cpus());
-        Some(Named {
+        Some(MetricDimensions {
             subjects: metric_subjects(name, Some((&id, record.is_writer(name)))),
             class,
             cpus,
@@ -132,17 +137,17 @@ fn named(host: &AgentHost, resource_id: &str) -> Result<Option<Named>, CatalogEr
 
 /// The previous readings of one database engine's cumulative counters, from which its metrics' rates are computed.
 #[derive(Default)]
-struct Last {
-    usage: Option<(Instant, Usage)>,
-    activity: Option<(Instant, Activity)>,
+struct PreviousCounters {
+    usage: Option<(Instant, EngineResourceUsage)>,
+    activity: Option<(Instant, ServerActivityStats)>,
     log: Option<(Instant, LogUsage)>,
 }
 
-impl Last {
+impl PreviousCounters {
     async fn measure(
         &mut self,
         host: &AgentHost,
-        named: &Named,
+        named: &MetricDimensions,
         server: &dyn SqlServer,
         at_s: u64,
     ) -> Result<(), EngineError> {
@@ -153,7 +158,7 @@ impl Last {
         let (since, before) = self
             .usage
             .replace((Instant::now(), usage))
-            .unwrap_or((started, Usage::default()));
+            .unwrap_or((started, EngineResourceUsage::default()));
         let busy = (usage.cpu_s - before.cpu_s)
             / since.elapsed().as_secs_f64()
             / named.cpus.min(machine.cpus);
@@ -230,18 +235,18 @@ impl Last {
 }
 
 fn rates(
-    before: Activity,
-    now: Activity,
+    before: ServerActivityStats,
+    now: ServerActivityStats,
     seconds: f64,
 ) -> [(&'static str, &'static str, Option<f64>); 10] {
     // A cumulative counter falls when a user resets the statistics or drops a database.
-    let rise = |total: fn(Activity) -> Option<f64>| {
+    let rise = |total: fn(ServerActivityStats) -> Option<f64>| {
         Some(total(now)? - total(before)?).filter(|rise| *rise >= 0.0)
     };
     let hits = rise(|it| Some(it.hits));
     let reads = rise(|it| Some(it.reads));
     let writes = rise(|it| it.writes);
-    let latency = |time: fn(Activity) -> Option<IoTime>| {
+    let latency = |time: fn(ServerActivityStats) -> Option<IoTime>| {
         let (now, before) = time(now).zip(time(before))?;
         Some((now.seconds - before.seconds) / (now.operations - before.operations).max(1.0))
             .filter(|each| *each >= 0.0)

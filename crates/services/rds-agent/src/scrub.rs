@@ -11,17 +11,19 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::{Work, next_tick};
-use quorate_engines::{EngineError, MemberRole, Request, blocking, durable, millis};
-use quorate_integrity::{BadPage, ExtentCheck, PageFault, ScrubReport, Scrubber};
-use quorate_rds::model::{EventCategory, Role, reported_name};
-use quorate_region::transport::{Requester, Router};
+use quorate_control::{HeavyWorkKind, next_tick};
+use quorate_engines::{
+    EngineError, MaintenanceRequest, MemberRole, blocking, durable_files, millis,
+};
+use quorate_integrity::{BadPage, ExtentCheckDepth, PageFault, ScrubReport, Scrubber};
+use quorate_rds::model::{EventCategory, TopologyRole, reported_name};
+use quorate_region::transport::{RpcPeer, RpcRouter};
 
-use crate::assignment::Assignment;
-use crate::copies::{COPY_METHOD, CopyOrder, CopyState};
-use crate::driver::StepError;
-use crate::host::AgentHost;
-use crate::member::Member;
+use crate::assignment::MemberAssignment;
+use crate::copy_inspection::{COPY_METHOD, DataCopyCommand, DataCopyState};
+use crate::dependencies::AgentHost;
+use crate::member_state::LocalMember;
+use crate::reconcile_loop::ReconcileError;
 
 const VERIFY_METHOD: &str = "rds.verify-copy";
 const LENGTHS_METHOD: &str = "rds.verify-lengths";
@@ -51,16 +53,16 @@ pub struct ScrubRecord {
 }
 
 /// Registers the RPCs with which another copy asks whether this node's copy is intact.
-pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
+pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
     let (host, other) = (host.clone(), host.clone());
-    router.on(LENGTHS_METHOD, move |_: Requester, id: String| {
+    router.on(LENGTHS_METHOD, move |_: RpcPeer, id: String| {
         let host = other.clone();
         async move {
-            let verified = async { super::run::member(&host, &id)?.known_damage().await };
+            let verified = async { super::main_loop::member(&host, &id)?.known_damage().await };
             verified.await.map_err(|error| error.to_string())
         }
     });
-    router.on(VERIFY_METHOD, move |_: Requester, id: String| {
+    router.on(VERIFY_METHOD, move |_: RpcPeer, id: String| {
         let host = host.clone();
         async move {
             is_intact(&host, &id)
@@ -70,8 +72,8 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
     });
 }
 
-pub(crate) async fn is_intact(host: &Arc<AgentHost>, id: &str) -> Result<bool, StepError> {
-    let member = super::run::member(host, id)?;
+pub(crate) async fn is_intact(host: &Arc<AgentHost>, id: &str) -> Result<bool, ReconcileError> {
+    let member = super::main_loop::member(host, id)?;
     let is_damaged = member
         .last_scrub()
         .is_some_and(|it| !it.report.bad.is_empty());
@@ -81,7 +83,9 @@ pub(crate) async fn is_intact(host: &Arc<AgentHost>, id: &str) -> Result<bool, S
     let is_intact = member.scrub(None, URGENT_BYTES_PER_S).await?.bad.is_empty();
     if !is_intact {
         // Its own scrub records and reports that.
-        member.paths.ask_for(Request::Scrub, &host.account)?;
+        member
+            .paths
+            .ask_for(MaintenanceRequest::Scrub, &host.account)?;
     }
     Ok(is_intact)
 }
@@ -100,7 +104,7 @@ pub(crate) fn points_to_damage(error: &impl std::fmt::Display) -> bool {
 }
 
 /// A node's warning about a damaged copy, which ends with its engine.
-struct DamageWarning<'a>(&'a Member);
+struct DamageWarning<'a>(&'a LocalMember);
 
 impl DamageWarning<'_> {
     fn set(&self, sentence: Option<String>) {
@@ -115,7 +119,7 @@ impl Drop for DamageWarning<'_> {
     }
 }
 
-impl Member {
+impl LocalMember {
     /// Scrubs the data whenever that is due or asked for, until the future is dropped.
     pub(crate) async fn keep_scrubbing(&self) {
         let (started, warning) = (Instant::now(), DamageWarning(self));
@@ -135,7 +139,7 @@ impl Member {
                     }
                     Some(_) => {}
                 }
-                Ok::<_, StepError>(())
+                Ok::<_, ReconcileError>(())
             };
             if let Err(error) = round.await {
                 warning.set(Some(format!(
@@ -149,13 +153,13 @@ impl Member {
     }
 
     /// Drops the operator's order to rebuild an intact copy that has become the primary since.
-    fn keep_if_promoted(&self) -> Result<(), StepError> {
-        if self.paths.is_asked_for(Request::Rebuild)
+    fn keep_if_promoted(&self) -> Result<(), ReconcileError> {
+        if self.paths.is_asked_for(MaintenanceRequest::Rebuild)
             && self
                 .marker()?
                 .is_some_and(|it| it.role == MemberRole::Primary)
         {
-            self.paths.withdraw(Request::Rebuild)?;
+            self.paths.withdraw(MaintenanceRequest::Rebuild)?;
         }
         Ok(())
     }
@@ -164,17 +168,17 @@ impl Member {
         &self,
         last: &mut Option<ScrubRecord>,
         started: Instant,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let (every, began_at) = (self.host.config.scrub_every, UnixMillis::now());
         let is_due = !every.is_zero()
             && started.elapsed() >= every.min(QUIET_AFTER_START)
             && last
                 .as_ref()
                 .is_none_or(|last| began_at.millis_since(last.began_at) >= millis(every));
-        let report = if self.paths.is_asked_for(Request::Scrub) {
+        let report = if self.paths.is_asked_for(MaintenanceRequest::Scrub) {
             self.scrub(None, URGENT_BYTES_PER_S).await?
         } else if is_due {
-            let turn = self.host.turns.join(Work::Trial);
+            let turn = self.host.turns.join(HeavyWorkKind::Trial);
             turn.granted().await;
             self.scrub(None, ROUTINE_BYTES_PER_S).await?
         } else {
@@ -193,29 +197,30 @@ impl Member {
                 .await?;
         }
         self.record_scrub(last.insert(ScrubRecord { began_at, report }))?;
-        Ok(self.paths.withdraw(Request::Scrub)?)
+        Ok(self.paths.withdraw(MaintenanceRequest::Scrub)?)
     }
 
     /// Asks for a rebuild if the files are still damaged, and the other copy is intact. Returns a warning while they are damaged.
     async fn replace_if_damaged(
         &self,
         last: &mut ScrubRecord,
-    ) -> Result<Option<String>, StepError> {
+    ) -> Result<Option<String>, ReconcileError> {
         let files = Vec::from_iter(last.report.bad.iter().map(|bad| bad.file.clone()));
         last.report.bad = self.scrub(Some(files), URGENT_BYTES_PER_S).await?.bad;
         let Some(bad) = last.report.bad.first() else {
-            self.paths.withdraw(Request::Rebuild)?;
+            self.paths.withdraw(MaintenanceRequest::Rebuild)?;
             return Ok(self.record_scrub(last).map(|()| None)?);
         };
         let assignment = self.assignment()?;
         let is_replaceable = match self.other_copy(&assignment) {
-            Some(_) if self.paths.is_asked_for(Request::Rebuild) => true,
+            Some(_) if self.paths.is_asked_for(MaintenanceRequest::Rebuild) => true,
             Some((node, id)) => self.is_intact_on(&node, &id).await,
             // A source in another region cannot be asked. The data stays until its fresh copy is complete.
             None => assignment.instance().source.is_some(),
         };
         let remedy = if is_replaceable {
-            self.paths.ask_for(Request::Rebuild, &self.host.account)?;
+            self.paths
+                .ask_for(MaintenanceRequest::Rebuild, &self.host.account)?;
             "It is rebuilt"
         } else {
             "No other copy is known to be intact: restore to a point in time"
@@ -238,7 +243,7 @@ impl Member {
     }
 
     /// The damage that shows without reading all pages. A scrub then follows.
-    pub(crate) async fn known_damage(&self) -> Result<Option<BadPage>, StepError> {
+    pub(crate) async fn known_damage(&self) -> Result<Option<BadPage>, ReconcileError> {
         if let Some(bad) = self
             .last_scrub()
             .and_then(|it| it.report.bad.into_iter().next())
@@ -246,10 +251,11 @@ impl Member {
             return Ok(Some(bad));
         }
         let lost = self
-            .first_lost_file(&self.assignment()?, ExtentCheck::Lengths)
+            .first_lost_file(&self.assignment()?, ExtentCheckDepth::Lengths)
             .await;
         if lost.is_some() {
-            self.paths.ask_for(Request::Scrub, &self.host.account)?;
+            self.paths
+                .ask_for(MaintenanceRequest::Scrub, &self.host.account)?;
         }
         Ok(lost)
     }
@@ -268,7 +274,7 @@ impl Member {
     /// Fails if the copy that this one would be made from has a bad page. Each attempt would read all of it, and fail there.
     pub(crate) async fn refuse_bad_source(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
     ) -> Result<(), EngineError> {
         let Some((node, id)) = self.other_copy(assignment) else {
             return Ok(());
@@ -288,15 +294,17 @@ impl Member {
     }
 
     /// The node and the resource id of the copy that this one would be rebuilt from.
-    pub(crate) fn other_copy(&self, assignment: &Assignment) -> Option<(NodeId, String)> {
+    pub(crate) fn other_copy(&self, assignment: &MemberAssignment) -> Option<(NodeId, String)> {
         let own = &assignment.instance().topology;
         let (node, id) = match (own.role_of(&self.host.config.node)?, &assignment.source) {
-            (Role::Standby, _) => (
+            (TopologyRole::Standby, _) => (
                 own.primary.as_ref().filter(|_| own.is_serving())?,
                 &self.resource_id,
             ),
-            (Role::Primary, None) => (own.standby().filter(|_| own.in_sync)?.0, &self.resource_id),
-            (Role::Primary, Some(source)) => {
+            (TopologyRole::Primary, None) => {
+                (own.standby().filter(|_| own.in_sync)?.0, &self.resource_id)
+            }
+            (TopologyRole::Primary, Some(source)) => {
                 (source.topology.primary.as_ref()?, &source.resource_id)
             }
         };
@@ -309,7 +317,7 @@ impl Member {
         &self,
         only: Option<Vec<PathBuf>>,
         bytes_per_s: u64,
-    ) -> Result<ScrubReport, StepError> {
+    ) -> Result<ScrubReport, ReconcileError> {
         let assignment = self.assignment()?;
         let engine = assignment.engine();
         let Some(format) = engine.page_format(self, &assignment).await? else {
@@ -353,23 +361,27 @@ impl Member {
     }
 
     /// Has all copies of the instance scrubbed, because a backup has met a bad page in one of them.
-    pub(crate) fn scrub_all_copies(&self, assignment: &Assignment) -> Result<(), EngineError> {
+    pub(crate) fn scrub_all_copies(
+        &self,
+        assignment: &MemberAssignment,
+    ) -> Result<(), EngineError> {
         for node in assignment.instance().topology.followers() {
             self.ask_for_scrub(node.clone(), self.resource_id.clone());
         }
-        self.paths.ask_for(Request::Scrub, &self.host.account)
+        self.paths
+            .ask_for(MaintenanceRequest::Scrub, &self.host.account)
     }
 
     /// Waits a while for a scrub that was asked for. It may mend what a backup has failed on, and a backup has few attempts.
     pub(crate) async fn let_scrub_mend(&self) {
         let until = Instant::now() + MENDS_WITHIN;
-        while self.paths.is_asked_for(Request::Scrub) && Instant::now() < until {
+        while self.paths.is_asked_for(MaintenanceRequest::Scrub) && Instant::now() < until {
             sleep(POLL_EVERY / 10).await;
         }
     }
 
     /// Has the source of a fresh copy scrubbed, if its files may be why that has failed.
-    pub(crate) fn suspect_source(&self, assignment: &Assignment, error: &StepError) {
+    pub(crate) fn suspect_source(&self, assignment: &MemberAssignment, error: &ReconcileError) {
         if let Some((node, id)) = self
             .other_copy(assignment)
             .filter(|_| points_to_damage(error))
@@ -380,9 +392,9 @@ impl Member {
 
     /// Has a node scrub its copy of an instance, and does not wait for that.
     fn ask_for_scrub(&self, node: NodeId, id: String) {
-        let (host, question) = (self.host.clone(), (id, CopyOrder::Scrub));
+        let (host, question) = (self.host.clone(), (id, DataCopyCommand::Scrub));
         tokio::spawn(async move {
-            let answer = host.call::<_, CopyState>(&node, COPY_METHOD, &question, CALL_TIMEOUT);
+            let answer = host.call::<_, DataCopyState>(&node, COPY_METHOD, &question, CALL_TIMEOUT);
             if let Err(error) = answer.await {
                 tracing::warn!(%error, "a copy that may be damaged waits for its routine scrub");
             }
@@ -390,14 +402,17 @@ impl Member {
     }
 
     /// Takes a standby that is to be rebuilt out of sync, which has it copied afresh.
-    pub(crate) async fn begin_rebuild(&self, assignment: &Assignment) -> Result<(), StepError> {
+    pub(crate) async fn begin_rebuild(
+        &self,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         let node = &self.host.config.node;
         assignment
             .change(&self.host, None, |instance| {
-                if instance.topology.role_of(node) == Some(Role::Standby) {
+                if instance.topology.role_of(node) == Some(TopologyRole::Standby) {
                     instance
                         .topology
-                        .fall_behind(node, quorate_rds::model::Behind::Log);
+                        .fall_behind(node, quorate_rds::model::LostCommitsEvidence::Log);
                 }
             })
             .await
@@ -411,13 +426,18 @@ impl Member {
     fn record_scrub(&self, record: &ScrubRecord) -> Result<(), EngineError> {
         let text = serde_json::to_vec(record).map_err(io::Error::from);
         text.and_then(|text| {
-            durable::write_atomically(&self.paths.last_scrub(), &text, 0o600, &self.host.account)
+            durable_files::write_atomically(
+                &self.paths.last_scrub(),
+                &text,
+                0o600,
+                &self.host.account,
+            )
         })
         .map_err(EngineError::io("record the scrub"))
     }
 
-    pub(crate) fn assignment(&self) -> Result<Assignment, StepError> {
-        Assignment::at(&self.host.catalog, &self.resource_id)?
-            .ok_or_else(|| StepError::Host(String::from("the DB instance no longer exists")))
+    pub(crate) fn assignment(&self) -> Result<MemberAssignment, ReconcileError> {
+        MemberAssignment::at(&self.host.catalog, &self.resource_id)?
+            .ok_or_else(|| ReconcileError::Host(String::from("the DB instance no longer exists")))
     }
 }

@@ -5,22 +5,23 @@
 use tokio::task::JoinHandle;
 
 use quorate_archive::{Archive, ArchiveError, ObjectName};
-use quorate_backup::{LogChain, PieceError, open_chain};
+use quorate_backup::{LogChain, LogPieceError, open_chain};
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, NodeRecord, Stored, Txn, Work, retry};
+use quorate_control::{CatalogError, HeavyWorkKind, NodeRecord, StoredRecord, Txn, retry};
 use quorate_engines::EngineError;
 use quorate_integrity::PageFault;
 use quorate_rds::events::{instance_snapshot_event, with_backup_event};
 use quorate_rds::model::{
-    EventCategory, Host, InstanceBackup, Snapshot, SnapshotObject, SnapshotStatus, resource_id,
+    EventCategory, HostEngineList, InstanceBackup, Snapshot, SnapshotObject, SnapshotStatus,
+    resource_id,
 };
-use quorate_rds::packs::PacksError;
+use quorate_rds::snapshot_packs::SnapshotPackError;
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
-use crate::member::Member;
+use crate::assignment::MemberAssignment;
+use crate::member_state::LocalMember;
+use crate::reconcile_loop::ReconcileError;
 use crate::scrub::is_intact;
-use crate::taking::{Attempt, Format, Taken, Wanted};
+use crate::snapshot_attempt::{SnapshotAttempt, SnapshotFormat, SnapshotOptions, UploadedSnapshot};
 
 /// The number of failed attempts after which a DB snapshot counts as failed.
 const FAILURES_MAX: u32 = 3;
@@ -35,9 +36,9 @@ pub(crate) enum SnapshotError {
     #[error(transparent)]
     Catalog(CatalogError),
     #[error(transparent)]
-    Packs(#[from] PacksError),
+    Packs(#[from] SnapshotPackError),
     #[error(transparent)]
-    Piece(#[from] PieceError),
+    Piece(#[from] LogPieceError),
     #[error("{0} does not contain the expected log")]
     Misplaced(ObjectName),
     #[error("no archive is configured on node {0}")]
@@ -57,24 +58,24 @@ impl SnapshotError {
 }
 
 /// The task that takes a snapshot. It is cancelled when dropped.
-pub(crate) struct Taking {
+pub(crate) struct SnapshotTask {
     id: String,
     resource_id: String,
-    task: JoinHandle<Result<Taken, SnapshotError>>,
+    task: JoinHandle<Result<UploadedSnapshot, SnapshotError>>,
 }
 
-impl Drop for Taking {
+impl Drop for SnapshotTask {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-impl Member {
+impl LocalMember {
     /// Records the outcome of the snapshot that was being taken, and starts the oldest pending snapshot.
     pub(crate) async fn keep_snapshots(
         &mut self,
-        assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         if let Some(mut taking) = self.taking.take() {
             if !taking.task.is_finished() {
                 self.taking = Some(taking);
@@ -109,7 +110,7 @@ impl Member {
         let work = next
             .as_ref()
             .filter(|next| next.record.replica.is_none())
-            .map(|_| Work::Snapshot);
+            .map(|_| HeavyWorkKind::Snapshot);
         let is_admitted = self.host.turns.admits(&mut self.snapshot_turn, work);
         let Some(next) = next.filter(|_| is_admitted) else {
             return Ok(());
@@ -119,7 +120,7 @@ impl Member {
             Ok(task) => {
                 tracing::info!(instance = %assignment.id(), snapshot = %next.id, "a snapshot is taken");
                 let id = next.id;
-                self.taking = Some(Taking {
+                self.taking = Some(SnapshotTask {
                     id,
                     resource_id,
                     task,
@@ -132,20 +133,20 @@ impl Member {
 
     async fn begin_taking(
         &self,
-        assignment: &Assignment,
-        stored: &Stored<Snapshot>,
-    ) -> Result<JoinHandle<Result<Taken, SnapshotError>>, SnapshotError> {
+        assignment: &MemberAssignment,
+        stored: &StoredRecord<Snapshot>,
+    ) -> Result<JoinHandle<Result<UploadedSnapshot, SnapshotError>>, SnapshotError> {
         let (snapshot, is_last) = (
             &stored.record,
             assignment.instance().final_snapshot.as_ref() == Some(&stored.id),
         );
         let archive = self.archive()?;
-        let in_packs = self.all_nodes(|host| host.reads_packs)?;
+        let in_packs = self.all_nodes_read_format(|host| host.reads_packs)?;
         let server = self.engine.as_ref().map(|engine| engine.server.clone());
         let server = server.ok_or_else(not_running)?;
         let streams = in_packs && server.streams_snapshot(self, snapshot)?;
         let image = match streams {
-            true => self.paths.prepare_passage(&self.host.account)?,
+            true => self.paths.prepare_streamed_image(&self.host.account)?,
             false => {
                 self.make_space_for_copy()?;
                 self.paths.prepare_image(&self.host.account)?
@@ -153,11 +154,12 @@ impl Member {
         };
         // Read the continuous backup's log position before the copy begins: earlier log is not needed.
         let backup = self.host.catalog.view().read(&self.resource_id);
-        let backup: Option<Stored<InstanceBackup>> = backup.map_err(SnapshotError::Catalog)?;
+        let backup: Option<StoredRecord<InstanceBackup>> =
+            backup.map_err(SnapshotError::Catalog)?;
         let backup = backup.map(|backup| backup.record).unwrap_or_default();
         let backup = backup.since_upgrade(assignment.instance().topology.upgraded);
         let log_from = open_chain(&backup.chains).map(LogChain::end);
-        let wanted = Wanted {
+        let wanted = SnapshotOptions {
             snapshot,
             place: &image,
             streams,
@@ -171,20 +173,20 @@ impl Member {
         let earlier = self
             .newest_in_packs()?
             .filter(|earlier| !is_suspect && earlier.complete_at >= suspect_since);
-        let attempt = Attempt {
+        let attempt = SnapshotAttempt {
             place: image,
             archive,
             stem: format!("{}/{}", snapshot.folder(), resource_id("data")),
             format: if in_packs {
-                Format::Packs { earlier }
+                SnapshotFormat::Packs { earlier }
             } else {
-                Format::OneObject
+                SnapshotFormat::OneObject
             },
             verifies_shared: !snapshot.automated,
             log_from,
         };
         let done = self.grown.clone();
-        let own = Member::new(self.host.clone(), &self.resource_id, self.paths.clone());
+        let own = LocalMember::new(self.host.clone(), &self.resource_id, self.paths.clone());
         Ok(tokio::spawn(async move {
             let taken = async {
                 own.let_scrub_mend().await;
@@ -219,11 +221,16 @@ impl Member {
 
     /// Whether every node of the region has reported that it reads a snapshot format. An older node would remove data files
     /// (packs) that snapshots share.
-    pub(crate) fn all_nodes(&self, reads: impl Fn(&Host) -> bool) -> Result<bool, SnapshotError> {
+    pub(crate) fn all_nodes_read_format(
+        &self,
+        reads: impl Fn(&HostEngineList) -> bool,
+    ) -> Result<bool, SnapshotError> {
         let view = self.host.catalog.view();
-        let hosts = view.list::<Host>().map_err(SnapshotError::Catalog)?;
+        let hosts = view
+            .list::<HostEngineList>()
+            .map_err(SnapshotError::Catalog)?;
         let nodes = view.list::<NodeRecord>().map_err(SnapshotError::Catalog)?;
-        let has_reported = |node: &Stored<NodeRecord>| {
+        let has_reported = |node: &StoredRecord<NodeRecord>| {
             hosts
                 .iter()
                 .any(|host| host.id == node.id && reads(&host.record))
@@ -256,7 +263,7 @@ impl Member {
         id: &str,
         resource_id: &str,
         taken: Result<SnapshotObject, SnapshotError>,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let why = taken.as_ref().err().map(ToString::to_string);
         if let Some(why) = &why {
             tracing::warn!(snapshot = id, why, "a snapshot was not taken");
@@ -264,14 +271,14 @@ impl Member {
         let object = taken.ok();
         let written = retry(|| async {
             let stored = self.host.catalog.read::<Snapshot>(id).await?;
-            let is_open = |s: &Stored<Snapshot>| {
+            let is_open = |s: &StoredRecord<Snapshot>| {
                 s.record.resource_id == resource_id && s.record.status == SnapshotStatus::Creating
             };
             let Some(stored) = stored.filter(is_open) else {
                 return Ok(());
             };
             let mut snapshot = stored.record.clone();
-            let word = snapshot.word();
+            let word = snapshot.event_prefix();
             snapshot.object.clone_from(&object);
             let reported = if let Some(why) = &why {
                 snapshot.failures += 1;
@@ -307,7 +314,7 @@ pub(crate) fn is_last_attempt(snapshot: &Snapshot) -> bool {
     snapshot.failures + 1 >= FAILURES_MAX
 }
 
-pub(crate) fn not_set_up(error: StepError) -> EngineError {
+pub(crate) fn not_set_up(error: ReconcileError) -> EngineError {
     EngineError::io("prepare the copy")(std::io::Error::other(error))
 }
 

@@ -2,47 +2,48 @@
 
 use std::sync::Arc;
 
-use quorate_backup::{Restorable, Unrestorable};
+use quorate_backup::{RestorableRange, UnrestorableReason};
 use quorate_base::{Arn, RegionName, UnixMillis};
-use quorate_control::{Mirror, Stored, Txn, retry};
+use quorate_control::{CatalogTableCache, StoredRecord, Txn, retry};
+use quorate_rds::cross_region::arn_in;
 use quorate_rds::decide::backup::{automated_of, choose_restore, restorable_to};
 use quorate_rds::model::{
-    Contact, InstanceBackup, Restore, Retained, Settings, Snapshot, cluster_named,
+    InstanceBackup, InstanceRestore, InstanceSettings, RetainedBackup, Snapshot,
+    SourceRegionContact, cluster_named,
 };
 use quorate_rds::offerings::major_of;
-use quorate_rds::regions::arn_in;
 use quorate_wire::page::PageRequest;
 use quorate_wire::tags::tag_list;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::filter::Filters;
-use crate::instance::Fleet;
-use crate::instance::fleet::id_of;
+use crate::filter::DescribeFilters;
+use crate::instance::DatabaseInventory;
+use crate::instance::inventory::id_of;
 use crate::snapshot::source_fields;
-use crate::{Context, RdsError, Reply, Result, option_group, refused, restore_time};
+use crate::{RdsError, Reply, RequestContext, Result, option_group, refused, restore_time};
 
 const FILTERS: [&str; 3] = ["status", "db-instance-id", "dbi-resource-id"];
 
 /// The catalog's records of instances' automated backups.
-pub(crate) struct Backups {
-    logs: Arc<Mirror<InstanceBackup>>,
-    snapshots: Arc<Mirror<Snapshot>>,
+pub(crate) struct InstanceBackupRecords {
+    logs: Arc<CatalogTableCache<InstanceBackup>>,
+    snapshots: Arc<CatalogTableCache<Snapshot>>,
 }
 
 /// An instance that has automated backups. It may have been deleted.
-pub(crate) struct Source {
+pub(crate) struct BackedUpInstance {
     pub(crate) id: String,
     pub(crate) resource_id: String,
-    pub(crate) settings: Settings,
+    pub(crate) settings: InstanceSettings,
     created_at: UnixMillis,
     is_there: bool,
     /// The instance's region, if it is not this one.
     region: Option<RegionName>,
 }
 
-impl Source {
+impl BackedUpInstance {
     /// Adopts the base snapshot's version: data from before a major upgrade is restored with its old version.
-    fn take_version_of(&mut self, base: &Settings) {
+    fn take_version_of(&mut self, base: &InstanceSettings) {
         let settings = &mut self.settings;
         if major_of(&settings.engine_version) != major_of(&base.engine_version) {
             settings.engine_version.clone_from(&base.engine_version);
@@ -51,27 +52,27 @@ impl Source {
     }
 }
 
-impl Backups {
+impl InstanceBackupRecords {
     /// Reads the backups from this process's possibly stale view of the catalog.
-    pub(crate) fn seen(context: &Context<'_>) -> Result<Backups> {
+    pub(crate) fn from_view(context: &RequestContext<'_>) -> Result<InstanceBackupRecords> {
         let view = context.catalog().view();
-        Ok(Backups {
+        Ok(InstanceBackupRecords {
             logs: view.table()?,
             snapshots: view.table()?,
         })
     }
 
-    async fn read(context: &Context<'_>) -> Result<Backups> {
+    async fn read(context: &RequestContext<'_>) -> Result<InstanceBackupRecords> {
         context.catalog().current_view().await?;
-        Backups::seen(context)
+        InstanceBackupRecords::from_view(context)
     }
 
-    fn log(&self, resource_id: &str) -> Option<&Stored<InstanceBackup>> {
+    fn log(&self, resource_id: &str) -> Option<&StoredRecord<InstanceBackup>> {
         self.logs.get(resource_id)
     }
 
     /// The PITR windows to which an instance can be restored, oldest first.
-    fn restorable(&self, resource_id: &str, settings: &Settings) -> Vec<Restorable> {
+    fn restorable(&self, resource_id: &str, settings: &InstanceSettings) -> Vec<RestorableRange> {
         let Some(log) = self.log(resource_id) else {
             return Vec::new();
         };
@@ -81,7 +82,11 @@ impl Backups {
     }
 
     /// An instance's latest restorable time.
-    pub(crate) fn latest(&self, resource_id: &str, settings: &Settings) -> Option<UnixMillis> {
+    pub(crate) fn latest(
+        &self,
+        resource_id: &str,
+        settings: &InstanceSettings,
+    ) -> Option<UnixMillis> {
         self.window(resource_id, settings).map(|(_, latest)| latest)
     }
 
@@ -89,7 +94,7 @@ impl Backups {
     pub(crate) fn window(
         &self,
         resource_id: &str,
-        settings: &Settings,
+        settings: &InstanceSettings,
     ) -> Option<(UnixMillis, UnixMillis)> {
         let stretches = self.restorable(resource_id, settings);
         let first = stretches.first()?;
@@ -98,20 +103,24 @@ impl Backups {
     }
 
     /// The snapshot and log for a restore to a point in time; to the latest one where none is given.
-    fn restore(&self, source: &Source, to: Option<UnixMillis>) -> Result<Restore> {
+    fn restore(
+        &self,
+        source: &BackedUpInstance,
+        to: Option<UnixMillis>,
+    ) -> Result<InstanceRestore> {
         let id = &source.resource_id;
         let automated = automated_of(self.snapshots.indexed(id), id);
         let days = source.settings.backup_retention_days;
         let now = UnixMillis::now();
-        let log = self.log(id).ok_or(Unrestorable::Nothing);
+        let log = self.log(id).ok_or(UnrestorableReason::Nothing);
         let chosen = log.and_then(|log| choose_restore(id, &log.record, &automated, days, to, now));
         chosen.map_err(|why| restore_time::refused(&format!("DB instance {}", source.id), why))
     }
 }
 
 /// The instances that have automated backups, or had them when they were deleted.
-fn sources(fleet: &Fleet, backups: &Backups) -> Vec<Source> {
-    let instances = fleet.instances.iter().map(|stored| Source {
+fn sources(fleet: &DatabaseInventory, backups: &InstanceBackupRecords) -> Vec<BackedUpInstance> {
+    let instances = fleet.instances.iter().map(|stored| BackedUpInstance {
         id: stored.id.clone(),
         resource_id: stored.record.resource_id.clone(),
         settings: stored.record.settings.clone(),
@@ -119,9 +128,9 @@ fn sources(fleet: &Fleet, backups: &Backups) -> Vec<Source> {
         is_there: true,
         region: None,
     });
-    let mut all: Vec<Source> = instances.collect();
+    let mut all: Vec<BackedUpInstance> = instances.collect();
     for log in backups.logs.iter() {
-        let Some(Retained {
+        let Some(RetainedBackup {
             instance,
             created_at,
             settings,
@@ -133,7 +142,7 @@ fn sources(fleet: &Fleet, backups: &Backups) -> Vec<Source> {
         if all.iter().any(|source| source.resource_id == log.id) {
             continue;
         }
-        all.push(Source {
+        all.push(BackedUpInstance {
             id: instance.clone(),
             resource_id: log.id.clone(),
             settings: settings.clone(),
@@ -147,12 +156,12 @@ fn sources(fleet: &Fleet, backups: &Backups) -> Vec<Source> {
 
 /// The instance whose backups a point-in-time restore reads, with the snapshot and log to restore.
 pub(crate) async fn source(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     to: Option<UnixMillis>,
-) -> Result<(Source, Restore)> {
+) -> Result<(BackedUpInstance, InstanceRestore)> {
     let params = &context.params;
-    let fleet = Fleet::read(context).await?;
-    let backups = Backups::read(context).await?;
+    let fleet = DatabaseInventory::read(context).await?;
+    let backups = InstanceBackupRecords::read(context).await?;
     let named = params.text("SourceDBInstanceIdentifier");
     let resource_id = params.text("SourceDbiResourceId");
     let arn = params.text("SourceDBInstanceAutomatedBackupsArn");
@@ -168,7 +177,7 @@ pub(crate) async fn source(
         Some(name) => Some(&fleet.find(context, name)?.record.resource_id),
         None => None,
     };
-    let is_meant = |source: &Source| {
+    let is_meant = |source: &BackedUpInstance| {
         present == Some(&source.resource_id)
             || resource_id.is_some_and(|id| source.resource_id.eq_ignore_ascii_case(id))
             || arn.is_some_and(|arn| arn_of(context, source) == arn)
@@ -188,7 +197,7 @@ pub(crate) async fn source(
 }
 
 /// An automated backup's ARN, as in `arn:aws:rds:us-east-1:123456789012:auto-backup:ab-l7bmzbzx…`.
-fn arn_of(context: &Context<'_>, source: &Source) -> String {
+fn arn_of(context: &RequestContext<'_>, source: &BackedUpInstance) -> String {
     arn_in(
         &context.region.name,
         context.account,
@@ -197,12 +206,12 @@ fn arn_of(context: &Context<'_>, source: &Source) -> String {
 }
 
 /// `DescribeDBInstanceAutomatedBackups`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
-    let filters = Filters::read(params, &FILTERS)?;
-    let fleet = Fleet::read(context).await?;
-    let backups = Backups::read(context).await?;
+    let filters = DescribeFilters::read(params, &FILTERS)?;
+    let fleet = DatabaseInventory::read(context).await?;
+    let backups = InstanceBackupRecords::read(context).await?;
     let mut listed = sources(&fleet, &backups);
     let instance = params
         .text("DBInstanceIdentifier")
@@ -237,9 +246,9 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 }
 
 /// Describes the automated backups of one instance.
-pub(crate) async fn describe_one(context: &Context<'_>, resource_id: &str) -> Reply {
-    let fleet = Fleet::read(context).await?;
-    let backups = Backups::read(context).await?;
+pub(crate) async fn describe_one(context: &RequestContext<'_>, resource_id: &str) -> Reply {
+    let fleet = DatabaseInventory::read(context).await?;
+    let backups = InstanceBackupRecords::read(context).await?;
     let own = sources(&fleet, &backups)
         .into_iter()
         .filter(|source| source.resource_id == resource_id);
@@ -257,26 +266,30 @@ pub(crate) async fn describe_one(context: &Context<'_>, resource_id: &str) -> Re
 }
 
 /// The list of an instance's automated backups in other regions.
-pub(crate) fn replications(fleet: &Fleet, id: &str) -> Element {
-    Element::list(
+pub(crate) fn replications(fleet: &DatabaseInventory, id: &str) -> XmlElement {
+    XmlElement::list(
         "DBInstanceAutomatedBackupsReplications",
         fleet.replicated_backups(id),
         |arn| {
-            Element::new("DBInstanceAutomatedBackupsReplication")
+            XmlElement::new("DBInstanceAutomatedBackupsReplication")
                 .field("DBInstanceAutomatedBackupsArn", arn)
         },
     )
 }
 
-fn is_replicated(fleet: &Fleet, source: &Source) -> bool {
+fn is_replicated(fleet: &DatabaseInventory, source: &BackedUpInstance) -> bool {
     let mut following = fleet.following.iter();
     !source.is_there
         && following.any(|stored| {
-            stored.id == source.resource_id && stored.record.contact != Contact::Ended
+            stored.id == source.resource_id && stored.record.contact != SourceRegionContact::Ended
         })
 }
 
-fn status(fleet: &Fleet, backups: &Backups, source: &Source) -> &'static str {
+fn status(
+    fleet: &DatabaseInventory,
+    backups: &InstanceBackupRecords,
+    source: &BackedUpInstance,
+) -> &'static str {
     let is_begun = !backups
         .restorable(&source.resource_id, &source.settings)
         .is_empty();
@@ -290,21 +303,21 @@ fn status(fleet: &Fleet, backups: &Backups, source: &Source) -> &'static str {
 }
 
 fn element(
-    context: &Context<'_>,
-    fleet: &Fleet,
-    backups: &Backups,
-    source: &Source,
+    context: &RequestContext<'_>,
+    fleet: &DatabaseInventory,
+    backups: &InstanceBackupRecords,
+    source: &BackedUpInstance,
     status: &str,
-) -> Element {
+) -> XmlElement {
     let settings = &source.settings;
     let window = backups.window(&source.resource_id, settings);
     let window = window.map(|(earliest, latest)| {
-        Element::new("RestoreWindow")
+        XmlElement::new("RestoreWindow")
             .field("EarliestTime", earliest)
             .field("LatestTime", latest)
     });
     let region = source.region.as_ref().unwrap_or(&context.region.name);
-    Element::new("DBInstanceAutomatedBackup")
+    XmlElement::new("DBInstanceAutomatedBackup")
         .field(
             "DBInstanceArn",
             arn_in(region, context.account, format!("db:{}", source.id)),
@@ -332,7 +345,7 @@ fn element(
 }
 
 /// `DeleteDBInstanceAutomatedBackup`: of an instance that is gone.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let requested = params
         .text("DbiResourceId")
@@ -344,8 +357,8 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     })?;
     let is_arn = requested.parse::<Arn>().is_ok();
     retry(|| async {
-        let fleet = Fleet::read(context).await?;
-        let backups = Backups::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
+        let backups = InstanceBackupRecords::read(context).await?;
         let mut sources = sources(&fleet, &backups).into_iter();
         let source = sources.find(|source| match is_arn {
             true => arn_of(context, source) == requested,

@@ -1,20 +1,22 @@
 //! Starts and stops the replication of automated backups from another region.
 
-use quorate_control::{Stored, Txn, retry};
-use quorate_rds::model::{Contact, Following, InstanceBackup, Purpose, Retained};
-use quorate_rds::regions::for_this_region;
+use quorate_control::{StoredRecord, Txn, retry};
+use quorate_rds::cross_region::for_this_region;
+use quorate_rds::model::{
+    CrossRegionPurpose, CrossRegionSource, InstanceBackup, RetainedBackup, SourceRegionContact,
+};
 
 use crate::backup::describe_one;
-use crate::far::{self, Far};
-use crate::instance::check;
-use crate::{Context, RdsError, Reply, Result, invalid};
+use crate::cross_region::{self, CrossRegionResource};
+use crate::instance::validation;
+use crate::{RdsError, Reply, RequestContext, Result, invalid};
 
 const RETENTION_DAYS_DEFAULT: u32 = 7;
 const RETENTION_DAYS_MAX: u32 = 35;
 
-fn source(context: &Context<'_>) -> Result<Far> {
+fn source(context: &RequestContext<'_>) -> Result<CrossRegionResource> {
     let arn = context.params.required("SourceDBInstanceArn")?;
-    Far::of(context, "db:", arn).ok_or_else(|| {
+    CrossRegionResource::of(context, "db:", arn).ok_or_else(|| {
         RdsError::InvalidValue(format!(
             "{arn} is not the ARN of a DB instance in another region."
         ))
@@ -22,16 +24,16 @@ fn source(context: &Context<'_>) -> Result<Far> {
 }
 
 /// `StartDBInstanceAutomatedBackupsReplication`.
-pub(crate) async fn start(context: &Context<'_>) -> Reply {
-    let days =
-        check::amount(&context.params, "BackupRetentionPeriod")?.unwrap_or(RETENTION_DAYS_DEFAULT);
+pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
+    let days = validation::amount(&context.params, "BackupRetentionPeriod")?
+        .unwrap_or(RETENTION_DAYS_DEFAULT);
     if !(1..=RETENTION_DAYS_MAX).contains(&days) {
         return invalid(format!(
             "Invalid backup retention period: {days}. It must be between 1 and {RETENTION_DAYS_MAX}."
         ));
     }
     let (following, _) = source(context)?
-        .follow(context, Purpose::Backups(days))
+        .follow(context, CrossRegionPurpose::Backups(days))
         .await?;
     let source = &following.source;
     let id = &following.source.resource_id;
@@ -43,18 +45,18 @@ pub(crate) async fn start(context: &Context<'_>) -> Reply {
     }
     let mut settings = for_this_region(&source.settings);
     settings.backup_retention_days = days;
-    settings.recorded.key = far::key(context, settings.storage_encrypted)?;
+    settings.recorded.key = cross_region::key(context, settings.storage_encrypted)?;
     settings.recorded.backup_tags = context.tags()?;
-    let retained = Some(Retained {
+    let retained = Some(RetainedBackup {
         instance: following.name.clone(),
         created_at: source.created_at,
         settings,
         region: Some(following.region.clone()),
     });
     retry(|| async {
-        let txn = match context.read::<Following>(id).await? {
+        let txn = match context.read::<CrossRegionSource>(id).await? {
             None => Txn::new().insert(id, &following),
-            Some(stopped) if stopped.record.contact == Contact::Ended => {
+            Some(stopped) if stopped.record.contact == SourceRegionContact::Ended => {
                 Txn::new().replace(&stopped, &following)
             }
             Some(_) => {
@@ -87,11 +89,11 @@ pub(crate) async fn start(context: &Context<'_>) -> Reply {
 }
 
 /// `StopDBInstanceAutomatedBackupsReplication`. It needs no answer from the source's region.
-pub(crate) async fn stop(context: &Context<'_>) -> Reply {
+pub(crate) async fn stop(context: &RequestContext<'_>) -> Reply {
     let far = source(context)?;
-    let is_meant = |Stored { record, .. }: &Stored<Following>| {
-        record.purpose != Purpose::Replica
-            && record.contact != Contact::Ended
+    let is_meant = |StoredRecord { record, .. }: &StoredRecord<CrossRegionSource>| {
+        record.purpose != CrossRegionPurpose::Replica
+            && record.contact != SourceRegionContact::Ended
             && record.region == far.region
             && record.name == far.id
     };
@@ -104,8 +106,8 @@ pub(crate) async fn stop(context: &Context<'_>) -> Reply {
             ))
         };
         let following = following.ok_or_else(absent)?;
-        let ended = Following {
-            contact: Contact::Ended,
+        let ended = CrossRegionSource {
+            contact: SourceRegionContact::Ended,
             ..following.record.clone()
         };
         context

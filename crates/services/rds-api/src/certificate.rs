@@ -1,18 +1,18 @@
 //! `DescribeCertificates`: the region has one certificate authority.
 
 use quorate_wire::page::PageRequest;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::filter::Filters;
-use crate::{Context, RdsError, Reply};
+use crate::filter::DescribeFilters;
+use crate::{RdsError, Reply, RequestContext};
 
 /// The reported expiry date of the region's CA. The certificate itself determines its real validity.
 pub(crate) const VALID_TILL: &str = "2061-01-01T00:00:00.000Z";
 
 /// `DescribeCertificates`.
-pub(crate) fn describe(context: &Context<'_>) -> Reply {
+pub(crate) fn describe(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
-    Filters::read(&context.params, &[])?;
+    DescribeFilters::read(&context.params, &[])?;
     let own = &context.region.ca_identifier;
     if let Some(requested) = context.params.text("CertificateIdentifier")
         && requested != own
@@ -21,7 +21,7 @@ pub(crate) fn describe(context: &Context<'_>) -> Reply {
     }
     let page = page.cut(vec![own], |name| (*name).clone());
     Ok(page.into_result("Certificates", |name| {
-        Element::new("Certificate")
+        XmlElement::new("Certificate")
             .field("CertificateIdentifier", name)
             .field("CertificateType", "CA")
             .field("CertificateArn", context.arn("cert", name))

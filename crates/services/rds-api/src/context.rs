@@ -1,45 +1,45 @@
 //! The context of an RDS API handler: the region, the caller, and the request's parameters.
 
 use quorate_base::{AccountId, Arn, Revision};
-use quorate_control::{Catalog, EndpointAddress, Record, Stored, Txn, retry};
+use quorate_control::{Catalog, EndpointAddress, Record, StoredRecord, Txn, retry};
 use quorate_rds::events::ResourceOwner;
 use quorate_rds::model::{Tag, id_of_cluster};
-use quorate_wire::members::{Request, Table};
-use quorate_wire::query::Params;
+use quorate_wire::parameters::{ActionRequest, ParameterTable};
+use quorate_wire::query::QueryParams;
 use quorate_wire::tags::read_tags;
 
-use crate::members::{INSTANCES, MULTI_AZ_CLUSTERS};
 use crate::region::RdsRegion;
+use crate::request_params::{INSTANCES, MULTI_AZ_CLUSTERS};
 use crate::{RdsError, Result};
 
 /// The context of one RDS API request: its region, its caller and its parameters.
 #[derive(Clone)]
-pub(crate) struct Context<'a> {
+pub(crate) struct RequestContext<'a> {
     pub(crate) region: &'a RdsRegion,
     pub(crate) account: &'a AccountId,
     /// The request's `Host` header.
     pub(crate) called: Option<&'a str>,
     /// The request as the client sent it, which the declarative tables of request parameters validate.
-    pub(crate) request: Request<'a>,
+    pub(crate) request: ActionRequest<'a>,
     /// The request's parameters. Those of a request about a Multi-AZ DB cluster may be translated to the names that DB instances
     /// use.
-    pub(crate) params: Params<'a>,
+    pub(crate) params: QueryParams<'a>,
     /// Whether the request is about a Multi-AZ DB cluster, translated into one about DB instances.
     pub(crate) of_cluster: bool,
 }
 
-impl Context<'_> {
+impl RequestContext<'_> {
     pub(crate) fn catalog(&self) -> &Catalog {
         &self.region.catalog
     }
 
     /// All records of a table, newest committed state.
-    pub(crate) async fn list<R: Record>(&self) -> Result<Vec<Stored<R>>> {
+    pub(crate) async fn list<R: Record>(&self) -> Result<Vec<StoredRecord<R>>> {
         Ok(self.catalog().list().await?)
     }
 
     /// Reads the newest committed version of one catalog record.
-    pub(crate) async fn read<R: Record>(&self, id: &str) -> Result<Option<Stored<R>>> {
+    pub(crate) async fn read<R: Record>(&self, id: &str) -> Result<Option<StoredRecord<R>>> {
         Ok(self.catalog().read(id).await?)
     }
 
@@ -87,7 +87,7 @@ impl Context<'_> {
     }
 
     /// The table of the request parameters of the instance or Multi-AZ DB cluster that the request is about.
-    pub(crate) fn instance_members(&self) -> &'static Table {
+    pub(crate) fn instance_members(&self) -> &'static ParameterTable {
         if self.of_cluster {
             &MULTI_AZ_CLUSTERS
         } else {

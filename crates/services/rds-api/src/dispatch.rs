@@ -5,18 +5,18 @@ use quorate_rds::model::{ParameterGroup as Group, Snapshot};
 
 use super::blue_green;
 use super::global;
-use crate::attachments::{self, Owner};
 use crate::clusters::snapshot::{self as cluster_snapshot, describe_attributes, modify_attribute};
 use crate::clusters::{cluster, endpoint, member, multi_az, restore};
-use crate::members::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, OTHERS};
+use crate::request_params::{AURORA_CLUSTERS, AURORA_INSTANCES, INSTANCES, OTHERS};
+use crate::roles_and_activity_streams::{self, RoleOwnerKind};
 use crate::{
-    Context, RdsError, Reply, Result, backup, backup_replication, certificate, engines, event,
-    event_subscription, http_endpoint, instance, log_file, maintenance, option_group,
+    RdsError, Reply, RequestContext, Result, backup, backup_replication, certificate, engines,
+    event, event_subscription, http_endpoint, instance, log_file, maintenance, option_group,
     parameter_group as groups, proxy, snapshot, subnet_group, tags,
 };
 
 /// Routes an RDS API action to its handler, and returns the response.
-pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
+pub(crate) async fn dispatch(action: &str, context: &RequestContext<'_>) -> Reply {
     if is_on_member(action, context).await? {
         return on_member(action, context).await;
     }
@@ -34,14 +34,22 @@ pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
         "PromoteReadReplica" => instance::promote(context).await,
         "DeleteDBInstance" => instance::delete(context).await,
 
-        "AddRoleToDBInstance" => attachments::add_role(context, Owner::Instance).await,
-        "AddRoleToDBCluster" => attachments::add_role(context, Owner::Cluster).await,
-        "RemoveRoleFromDBInstance" => attachments::remove_role(context, Owner::Instance).await,
-        "RemoveRoleFromDBCluster" => attachments::remove_role(context, Owner::Cluster).await,
+        "AddRoleToDBInstance" => {
+            roles_and_activity_streams::add_role(context, RoleOwnerKind::Instance).await
+        }
+        "AddRoleToDBCluster" => {
+            roles_and_activity_streams::add_role(context, RoleOwnerKind::Cluster).await
+        }
+        "RemoveRoleFromDBInstance" => {
+            roles_and_activity_streams::remove_role(context, RoleOwnerKind::Instance).await
+        }
+        "RemoveRoleFromDBCluster" => {
+            roles_and_activity_streams::remove_role(context, RoleOwnerKind::Cluster).await
+        }
         "EnableHttpEndpoint" => http_endpoint::switch(context, true).await,
         "DisableHttpEndpoint" => http_endpoint::switch(context, false).await,
-        "StartActivityStream" => attachments::start_stream(context).await,
-        "StopActivityStream" => attachments::stop_stream(context).await,
+        "StartActivityStream" => roles_and_activity_streams::start_stream(context).await,
+        "StopActivityStream" => roles_and_activity_streams::stop_stream(context).await,
         action if action.contains("DBProx") => on_proxy(action, context).await,
         action if action.contains("Cluster") => on_cluster(action, context).await,
 
@@ -106,7 +114,7 @@ pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
 }
 
 /// Dispatches the actions on DB clusters and their subresources, which are recognized by their names.
-async fn on_cluster(action: &str, context: &Context<'_>) -> Reply {
+async fn on_cluster(action: &str, context: &RequestContext<'_>) -> Reply {
     if let Some(done) = multi_az::perform(action, context).await? {
         return Ok(done);
     }
@@ -164,7 +172,7 @@ async fn on_cluster(action: &str, context: &Context<'_>) -> Reply {
     }
 }
 
-async fn on_proxy(action: &str, context: &Context<'_>) -> Reply {
+async fn on_proxy(action: &str, context: &RequestContext<'_>) -> Reply {
     match action {
         "CreateDBProxy" => proxy::proxies::create(context).await,
         "DescribeDBProxies" => proxy::proxies::describe(context).await,
@@ -174,8 +182,8 @@ async fn on_proxy(action: &str, context: &Context<'_>) -> Reply {
         "DescribeDBProxyEndpoints" => proxy::endpoint::describe(context).await,
         "ModifyDBProxyEndpoint" => proxy::endpoint::modify(context).await,
         "DeleteDBProxyEndpoint" => proxy::endpoint::delete(context).await,
-        "DescribeDBProxyTargetGroups" => proxy::group::describe(context).await,
-        "ModifyDBProxyTargetGroup" => proxy::group::modify(context).await,
+        "DescribeDBProxyTargetGroups" => proxy::target_group::describe(context).await,
+        "ModifyDBProxyTargetGroup" => proxy::target_group::modify(context).await,
         "RegisterDBProxyTargets" => proxy::target::register(context).await,
         "DescribeDBProxyTargets" => proxy::target::describe(context).await,
         "DeregisterDBProxyTargets" => proxy::target::deregister(context).await,
@@ -183,7 +191,7 @@ async fn on_proxy(action: &str, context: &Context<'_>) -> Reply {
     }
 }
 
-async fn on_deployment(action: &str, context: &Context<'_>) -> Reply {
+async fn on_deployment(action: &str, context: &RequestContext<'_>) -> Reply {
     match action {
         "CreateBlueGreenDeployment" => blue_green::create(context).await,
         "DescribeBlueGreenDeployments" => blue_green::describe(context).await,
@@ -200,7 +208,7 @@ fn not_offered(action: &str) -> RdsError {
         .unwrap_or_else(|| RdsError::UnknownAction(action.to_owned()))
 }
 
-async fn is_on_member(action: &str, context: &Context<'_>) -> Result<bool> {
+async fn is_on_member(action: &str, context: &RequestContext<'_>) -> Result<bool> {
     match action {
         "CreateDBInstance" => Ok(member::is_for_cluster(context)),
         "ModifyDBInstance" | "RebootDBInstance" | "StartDBInstance" | "StopDBInstance"
@@ -210,7 +218,7 @@ async fn is_on_member(action: &str, context: &Context<'_>) -> Result<bool> {
 }
 
 /// Routes an action on a DB instance that belongs to an Aurora or Multi-AZ DB cluster to its handler.
-async fn on_member(action: &str, context: &Context<'_>) -> Reply {
+async fn on_member(action: &str, context: &RequestContext<'_>) -> Reply {
     if action != "CreateDBInstance"
         && let Some(done) = multi_az::on_member(action, context).await?
     {

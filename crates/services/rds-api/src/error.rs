@@ -5,11 +5,11 @@
 use http::StatusCode;
 
 use quorate_base::RegionName;
-use quorate_control::{CatalogError, Contested};
+use quorate_control::{CatalogError, MaybeConflict};
 use quorate_wire::error::{INTERNAL, InputError, UNAVAILABLE, absent, bad};
 use quorate_wire::error_table;
 use quorate_wire::query::QueryError;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
 error_table! {
     RdsError {
@@ -98,7 +98,7 @@ error_table! {
 /// The result of a step of a handler.
 pub(crate) type Result<T, E = RdsError> = std::result::Result<T, E>;
 /// The result of a handler: the content of its answer's result element, which is empty for actions that have none.
-pub(crate) type Reply = Result<Vec<Element>>;
+pub(crate) type Reply = Result<Vec<XmlElement>>;
 
 /// The error for request parameters that conflict with each other or with the resource.
 pub(crate) fn refused<T>(why: impl Into<String>) -> Result<T> {
@@ -127,7 +127,7 @@ impl From<CatalogError> for RdsError {
     }
 }
 
-impl Contested for RdsError {
+impl MaybeConflict for RdsError {
     fn is_conflict(&self) -> bool {
         matches!(self, Self::Catalog(e) if e.is_conflict())
     }

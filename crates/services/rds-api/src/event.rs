@@ -1,13 +1,13 @@
 //! `DescribeEvents`.
 
 use quorate_base::UnixMillis;
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_rds::model::{Event, EventCategory, EventSource};
+use quorate_wire::event_time_range::read_period;
 use quorate_wire::page::PageRequest;
-use quorate_wire::period::read_period;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::{Context, Reply, invalid, refused};
+use crate::{Reply, RequestContext, invalid, refused};
 
 /// The `SourceType` values that clients may filter by. Those for resources that Quorate lacks never match.
 const SOURCE_TYPES: [&str; 9] = [
@@ -23,7 +23,7 @@ const SOURCE_TYPES: [&str; 9] = [
 ];
 
 /// `DescribeEvents`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
     let period = read_period(params, UnixMillis::now())?;
@@ -36,8 +36,8 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         return refused("SourceType must be specified when SourceIdentifier is specified");
     }
     let categories = params.list("EventCategories", "EventCategory");
-    let mut events: Vec<Stored<Event>> = context.list().await?;
-    events.retain(|Stored { record: event, .. }| {
+    let mut events: Vec<StoredRecord<Event>> = context.list().await?;
+    events.retain(|StoredRecord { record: event, .. }| {
         let category = |c: &EventCategory| categories.contains(&category_word(*c));
         period.contains(&event.at)
             && source_type.is_none_or(|requested| requested == source_word(event.source))
@@ -50,14 +50,16 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     Ok(page.into_result("Events", |event| to_element(&event.record)))
 }
 
-fn to_element(event: &Event) -> Element {
-    Element::new("Event")
+fn to_element(event: &Event) -> XmlElement {
+    XmlElement::new("Event")
         .field("SourceIdentifier", &event.source_id)
         .field("SourceType", source_word(event.source))
         .field("Message", &event.message)
-        .with(Element::list("EventCategories", &event.categories, |c| {
-            Element::text("EventCategory", category_word(*c))
-        }))
+        .with(XmlElement::list(
+            "EventCategories",
+            &event.categories,
+            |c| XmlElement::text("EventCategory", category_word(*c)),
+        ))
         .field("Date", event.at)
         .field("SourceArn", &event.source_arn)
 }

@@ -1,14 +1,14 @@
 //! Event subscriptions, and the categories that they may name.
 
 use quorate_base::{Arn, UnixMillis};
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::model::EventSubscription;
 use quorate_wire::page::PageRequest;
-use quorate_wire::query::Params;
-use quorate_wire::xml::Element;
+use quorate_wire::query::QueryParams;
+use quorate_wire::xml::XmlElement;
 
-use crate::filter::Filters;
-use crate::{Context, RdsError, Reply, Result, identifier, refused};
+use crate::filter::DescribeFilters;
+use crate::{RdsError, Reply, RequestContext, Result, identifier, refused};
 
 /// The event categories that AWS lists for each kind of source.
 const CATEGORIES: [(&str, &[&str]); 6] = [
@@ -58,20 +58,20 @@ const CATEGORIES: [(&str, &[&str]); 6] = [
 ];
 
 /// `DescribeEventCategories`.
-pub(crate) fn describe_categories(context: &Context<'_>) -> Reply {
-    Filters::read(&context.params, &[])?;
+pub(crate) fn describe_categories(context: &RequestContext<'_>) -> Reply {
+    DescribeFilters::read(&context.params, &[])?;
     let requested = context.params.text("SourceType");
     requested.map(categories_of).transpose()?;
     let view = CATEGORIES
         .iter()
         .filter(|(source, _)| requested.is_none_or(|requested| requested == *source));
-    Ok(vec![Element::list(
+    Ok(vec![XmlElement::list(
         "EventCategoriesMapList",
         view,
         |(source, categories)| {
-            Element::new("EventCategoriesMap")
+            XmlElement::new("EventCategoriesMap")
                 .field("SourceType", source)
-                .with(Element::texts(
+                .with(XmlElement::texts(
                     "EventCategories",
                     "EventCategory",
                     *categories,
@@ -81,7 +81,7 @@ pub(crate) fn describe_categories(context: &Context<'_>) -> Reply {
 }
 
 /// `CreateEventSubscription`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = identifier::group_name(params, NAME)?;
     let subscription = EventSubscription {
@@ -104,7 +104,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
 }
 
 /// `ModifyEventSubscription`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     change(context, |subscription| {
         changed(&context.params, subscription)
     })
@@ -112,7 +112,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 }
 
 /// `AddSourceIdentifierToSubscription`.
-pub(crate) async fn add_source(context: &Context<'_>) -> Reply {
+pub(crate) async fn add_source(context: &RequestContext<'_>) -> Reply {
     let id = context.params.required("SourceIdentifier")?;
     change(context, |mut subscription| {
         if !subscription.source_ids.contains(&id.to_ascii_lowercase()) {
@@ -124,7 +124,7 @@ pub(crate) async fn add_source(context: &Context<'_>) -> Reply {
 }
 
 /// `RemoveSourceIdentifierFromSubscription`.
-pub(crate) async fn remove_source(context: &Context<'_>) -> Reply {
+pub(crate) async fn remove_source(context: &RequestContext<'_>) -> Reply {
     let id = context.params.required("SourceIdentifier")?;
     change(context, |mut subscription| {
         subscription
@@ -136,7 +136,7 @@ pub(crate) async fn remove_source(context: &Context<'_>) -> Reply {
 }
 
 /// `DeleteEventSubscription`.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     retry(|| async {
         let stored = find(context, context.params.required(NAME)?).await?;
         context.commit(Txn::new().remove(&stored)).await?;
@@ -147,10 +147,10 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 }
 
 /// `DescribeEventSubscriptions`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
-    Filters::read(&context.params, &[])?;
-    let found: Vec<Stored<EventSubscription>> = match context.params.text(NAME) {
+    DescribeFilters::read(&context.params, &[])?;
+    let found: Vec<StoredRecord<EventSubscription>> = match context.params.text(NAME) {
         Some(name) => vec![find(context, name).await?],
         None => context.list().await?,
     };
@@ -162,13 +162,13 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 
 const NAME: &str = "SubscriptionName";
 
-async fn find(context: &Context<'_>, name: &str) -> Result<Stored<EventSubscription>> {
+async fn find(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord<EventSubscription>> {
     let found = context.read(&name.to_ascii_lowercase()).await?;
     found.ok_or_else(|| RdsError::SubscriptionNotFound(name.to_owned()))
 }
 
 async fn change(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     edit: impl Fn(EventSubscription) -> Result<EventSubscription> + Sync,
 ) -> Reply {
     retry(|| async {
@@ -182,7 +182,10 @@ async fn change(
 }
 
 /// Applies a request's parameters, other than the sources, to an event subscription.
-fn changed(params: &Params<'_>, mut subscription: EventSubscription) -> Result<EventSubscription> {
+fn changed(
+    params: &QueryParams<'_>,
+    mut subscription: EventSubscription,
+) -> Result<EventSubscription> {
     if let Some(arn) = params.text("SnsTopicArn") {
         subscription.topic = topic(arn)?;
     }
@@ -227,30 +230,30 @@ fn topic(arn: &str) -> Result<String> {
         .ok_or_else(|| RdsError::InvalidTopic(arn.to_owned()))
 }
 
-fn lower(params: &Params<'_>, name: &str, item: &str) -> Option<Vec<String>> {
+fn lower(params: &QueryParams<'_>, name: &str, item: &str) -> Option<Vec<String>> {
     let given = params.texts(name, item)?;
     Some(given.iter().map(|text| text.to_ascii_lowercase()).collect())
 }
 
 fn element(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
     subscription: &EventSubscription,
     status: &str,
-) -> Element {
-    Element::new("EventSubscription")
+) -> XmlElement {
+    XmlElement::new("EventSubscription")
         .field("CustomerAwsId", context.account)
         .field("CustSubscriptionId", name)
         .field("SnsTopicArn", &subscription.topic)
         .field("Status", status)
         .field("SubscriptionCreationTime", subscription.created_at)
         .field_if("SourceType", subscription.source_type.as_ref())
-        .with(Element::texts(
+        .with(XmlElement::texts(
             "SourceIdsList",
             "SourceId",
             &subscription.source_ids,
         ))
-        .with(Element::texts(
+        .with(XmlElement::texts(
             "EventCategoriesList",
             "EventCategory",
             &subscription.categories,

@@ -1,15 +1,15 @@
 //! `Filters`: names with values, of which an item must match one for each name.
 
-use quorate_wire::query::Params;
+use quorate_wire::query::QueryParams;
 
 use crate::{Result, invalid, refused};
 
 /// The filters of a request.
-pub(crate) struct Filters(Vec<(String, Vec<String>)>);
+pub(crate) struct DescribeFilters(Vec<(String, Vec<String>)>);
 
-impl Filters {
+impl DescribeFilters {
     /// Reads the filters and refuses names that the action does not know.
-    pub(crate) fn read(params: &Params<'_>, known: &[&str]) -> Result<Filters> {
+    pub(crate) fn read(params: &QueryParams<'_>, known: &[&str]) -> Result<DescribeFilters> {
         let mut filters = Vec::new();
         for filter in params.structures("Filters", "Filter") {
             let name = filter.required("Name")?;
@@ -25,7 +25,7 @@ impl Filters {
                 values.into_iter().map(str::to_owned).collect(),
             ));
         }
-        Ok(Filters(filters))
+        Ok(DescribeFilters(filters))
     }
 
     /// The values of the filters with this name.

@@ -2,13 +2,13 @@
 
 use quorate_control::retry;
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::clusters::records;
-use quorate_wire::xml::Element;
+use quorate_rds::clusters::transitions;
+use quorate_wire::xml::XmlElement;
 
 use crate::clusters::serverless::check_nodes;
-use crate::{Context, RdsError, Reply};
+use crate::{RdsError, Reply, RequestContext};
 
-pub(crate) async fn switch(context: &Context<'_>, is_on: bool) -> Reply {
+pub(crate) async fn switch(context: &RequestContext<'_>, is_on: bool) -> Reply {
     let arn = context.params.required("ResourceArn")?;
     let missing = || RdsError::NoAuroraCluster(arn.to_owned());
     let id = arn
@@ -20,10 +20,12 @@ pub(crate) async fn switch(context: &Context<'_>, is_on: bool) -> Reply {
         let mut cluster = stored.record.clone();
         cluster.settings.http_endpoint = is_on;
         check_nodes(context, &cluster.settings).await?;
-        context.commit(records::change(&stored, &cluster)).await?;
+        context
+            .commit(transitions::change(&stored, &cluster))
+            .await?;
         Ok(vec![
-            Element::text("ResourceArn", arn),
-            Element::text("HttpEndpointEnabled", is_on),
+            XmlElement::text("ResourceArn", arn),
+            XmlElement::text("HttpEndpointEnabled", is_on),
         ])
     })
     .await

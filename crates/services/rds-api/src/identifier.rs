@@ -1,6 +1,6 @@
 //! Names that users give: their rules, and AWS's sentences for names that break them.
 
-use quorate_wire::query::Params;
+use quorate_wire::query::QueryParams;
 
 use crate::{Result, invalid};
 
@@ -18,17 +18,17 @@ pub(crate) fn snapshot_id(parameter: &str, text: &str) -> Result<String> {
 }
 
 /// The identifier that a request gives to a new DB instance, DB cluster or endpoint, in lower case.
-pub(crate) fn new_id(params: &Params<'_>, name: &str) -> Result<String> {
+pub(crate) fn new_id(params: &QueryParams<'_>, name: &str) -> Result<String> {
     instance_id(name, params.required(name)?)
 }
 
 /// The identifier that a request renames a resource to, in lower case.
-pub(crate) fn other_id(params: &Params<'_>, name: &str) -> Result<Option<String>> {
+pub(crate) fn other_id(params: &QueryParams<'_>, name: &str) -> Result<Option<String>> {
     params.text(name).map(|_| new_id(params, name)).transpose()
 }
 
 /// The name that a request gives to a new group or subscription, in lower case.
-pub(crate) fn group_name(params: &Params<'_>, name: &str) -> Result<String> {
+pub(crate) fn group_name(params: &QueryParams<'_>, name: &str) -> Result<String> {
     identifier(name, params.required(name)?, GROUP_NAME_CHARS_MAX)
 }
 

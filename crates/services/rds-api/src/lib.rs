@@ -3,30 +3,27 @@
 //! Owns AWS's action names, parameter names, response shapes and error codes. Handlers validate, write the desired state and
 //! describe it. They start nothing. Must not know how that state is reached.
 
-mod attachments;
 mod backup;
 mod backup_replication;
 mod blue_green;
 mod certificate;
 mod clusters;
 mod context;
+mod cross_region;
 mod dispatch;
 mod engines;
 mod error;
 mod event;
 mod event_subscription;
-mod far;
 mod filter;
 mod global;
 mod http_endpoint;
 mod identifier;
 mod instance;
-mod keys;
+mod kms_keys;
 mod log_file;
 mod maintenance;
 mod master_secret;
-pub mod members;
-mod migration;
 mod model;
 mod notification;
 mod option_group;
@@ -34,18 +31,21 @@ mod parameter_group;
 mod permissions;
 mod ports;
 mod proxy;
-mod recorded;
 mod region;
+pub mod request_params;
 mod restore_time;
+mod restore_upgrade;
+mod roles_and_activity_streams;
 mod service;
 mod snapshot;
+mod stored_options;
 mod subnet_group;
 mod tags;
 
 #[cfg(test)]
 mod tests;
 
-use context::Context;
+use context::RequestContext;
 use error::{Reply, Result, invalid, refused};
 
 pub use blue_green::status as deployment_status;

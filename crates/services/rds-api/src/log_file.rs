@@ -1,24 +1,25 @@
 //! `DescribeDBLogFiles` and `DownloadDBLogFilePortion`: the node that runs the engine has the files.
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::Stored;
-use quorate_rds::clusters::model::{Cluster, MemberName};
-use quorate_rds::logs::{
-    LogAnswer, LogFile, LogMark, LogOwner, LogPiece, LogPosition, LogQuestion,
+use quorate_control::StoredRecord;
+use quorate_rds::clusters::model::{Cluster, MemberNameRecord};
+use quorate_rds::log_file_rpc::{
+    LogFile, LogFileOwner, LogFilePortion, LogFileRequest, LogFileResponse, LogReadMarker,
+    LogReadStart,
 };
 use quorate_rds::model::Instance;
 use quorate_wire::page::PageRequest;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::filter::Filters;
-use crate::instance::fleet::id_of;
-use crate::{Context, RdsError, Reply, Result};
+use crate::filter::DescribeFilters;
+use crate::instance::inventory::id_of;
+use crate::{RdsError, Reply, RequestContext, Result};
 
 /// `DescribeDBLogFiles`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
-    Filters::read(params, &[])?;
+    DescribeFilters::read(params, &[])?;
     let contains = params.text("FilenameContains").unwrap_or_default();
     let number = |name| -> Result<Option<u64>> {
         let requested = params.integer(name)?;
@@ -27,8 +28,8 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let since = number("FileLastWritten")?.map(UnixMillis);
     let larger_than = number("FileSize")?;
     let mut files = match ask(context, None).await? {
-        LogAnswer::Files(files) => files,
-        LogAnswer::Piece { .. } | LogAnswer::NoSuchFile => Vec::new(),
+        LogFileResponse::Files(files) => files,
+        LogFileResponse::Piece { .. } | LogFileResponse::NoSuchFile => Vec::new(),
     };
     files.retain(|file| {
         file.name.contains(contains)
@@ -39,31 +40,31 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     Ok(page.into_result("DescribeDBLogFiles", to_element))
 }
 
-fn to_element(file: LogFile) -> Element {
-    Element::new("DescribeDBLogFilesDetails")
+fn to_element(file: LogFile) -> XmlElement {
+    XmlElement::new("DescribeDBLogFilesDetails")
         .field("LogFileName", file.name)
         .field("LastWritten", file.written.0)
         .field("Size", file.bytes)
 }
 
 /// `DownloadDBLogFilePortion`.
-pub(crate) async fn download(context: &Context<'_>) -> Reply {
+pub(crate) async fn download(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = params.required("LogFileName")?;
-    let piece = LogPiece {
+    let piece = LogFilePortion {
         file: name.to_owned(),
         at: params
             .text("Marker")
-            .map_or(Ok(LogPosition::Latest), read_marker)?,
+            .map_or(Ok(LogReadStart::Latest), read_marker)?,
         lines_max: params.integer("NumberOfLines")?.map(lines).transpose()?,
     };
     match ask(context, Some(piece)).await? {
-        LogAnswer::Piece { text, end, more } => Ok(vec![
-            Element::text("LogFileData", text),
-            Element::text("Marker", format!("{}:{}", end.log, end.at)),
-            Element::text("AdditionalDataPending", more),
+        LogFileResponse::Piece { text, end, more } => Ok(vec![
+            XmlElement::text("LogFileData", text),
+            XmlElement::text("Marker", format!("{}:{}", end.log, end.at)),
+            XmlElement::text("AdditionalDataPending", more),
         ]),
-        LogAnswer::Files(_) | LogAnswer::NoSuchFile => {
+        LogFileResponse::Files(_) | LogFileResponse::NoSuchFile => {
             Err(RdsError::LogFileNotFound(name.to_owned()))
         }
     }
@@ -79,18 +80,18 @@ fn lines(requested: i64) -> Result<u32> {
 }
 
 /// Parses the `Marker` of a log download: `0` for the beginning, else the log's id and an offset, as in `17:13387550`.
-fn read_marker(text: &str) -> Result<LogPosition> {
+fn read_marker(text: &str) -> Result<LogReadStart> {
     if text == "0" {
-        return Ok(LogPosition::Beginning);
+        return Ok(LogReadStart::Beginning);
     }
     let mark = || {
         let (log, at) = text.split_once(':')?;
-        Some(LogMark {
+        Some(LogReadMarker {
             log: log.parse().ok()?,
             at: at.parse().ok()?,
         })
     };
-    mark().map(LogPosition::After).ok_or_else(|| {
+    mark().map(LogReadStart::After).ok_or_else(|| {
         RdsError::InvalidValue(String::from(
             "The request has an invalid Marker. It must be 0 or the Marker of an earlier response.",
         ))
@@ -98,18 +99,21 @@ fn read_marker(text: &str) -> Result<LogPosition> {
 }
 
 /// Asks the node that has the logs. An instance that is on no node yet has none.
-async fn ask(context: &Context<'_>, piece: Option<LogPiece>) -> Result<LogAnswer> {
+async fn ask(
+    context: &RequestContext<'_>,
+    piece: Option<LogFilePortion>,
+) -> Result<LogFileResponse> {
     let name = context.params.required("DBInstanceIdentifier")?;
     let id = id_of(context, name);
     let found = find(context, &id).await?;
     let (node, owner) = found.ok_or_else(|| RdsError::InstanceNotFound(name.to_owned()))?;
     let Some(node) = node else {
         return Ok(match piece {
-            Some(_) => LogAnswer::NoSuchFile,
-            None => LogAnswer::Files(Vec::new()),
+            Some(_) => LogFileResponse::NoSuchFile,
+            None => LogFileResponse::Files(Vec::new()),
         });
     };
-    let question = LogQuestion { owner, piece };
+    let question = LogFileRequest { owner, piece };
     let reply = context.region.logs.ask(&node, question).await;
     reply.map_err(|why| {
         RdsError::NodeOutOfReach(format!(
@@ -118,26 +122,29 @@ async fn ask(context: &Context<'_>, piece: Option<LogPiece>) -> Result<LogAnswer
     })
 }
 
-async fn find(context: &Context<'_>, id: &str) -> Result<Option<(Option<NodeId>, LogOwner)>> {
+async fn find(
+    context: &RequestContext<'_>,
+    id: &str,
+) -> Result<Option<(Option<NodeId>, LogFileOwner)>> {
     if let Some(found) = context.read::<Instance>(id).await? {
-        let owner = LogOwner::Instance(found.record.resource_id);
+        let owner = LogFileOwner::Instance(found.record.resource_id);
         return Ok(Some((found.record.topology.primary, owner)));
     }
-    let Some(known) = context.read::<MemberName>(id).await? else {
+    let Some(known) = context.read::<MemberNameRecord>(id).await? else {
         return Ok(None);
     };
-    let instances: Vec<Stored<Instance>> = context.list().await?;
-    let is_owner = |i: &&Stored<Instance>| i.record.resource_id == known.record.cluster;
-    if let Some(Stored { record, .. }) = instances.iter().find(is_owner) {
+    let instances: Vec<StoredRecord<Instance>> = context.list().await?;
+    let is_owner = |i: &&StoredRecord<Instance>| i.record.resource_id == known.record.cluster;
+    if let Some(StoredRecord { record, .. }) = instances.iter().find(is_owner) {
         let zone = record.cluster.as_ref().and_then(|form| form.zone_of(id));
         let mut nodes = record.topology.members.keys();
         let node = nodes.find(|node| zone == Some(&node.zone()));
-        let owner = LogOwner::Instance(record.resource_id.clone());
+        let owner = LogFileOwner::Instance(record.resource_id.clone());
         return Ok(Some((node.cloned(), owner)));
     }
     let clusters = context.list::<Cluster>().await?;
     let mut clusters = clusters.into_iter().map(|cluster| cluster.record);
     let cluster = clusters.find(|cluster| cluster.resource_id == known.record.cluster);
     let member = cluster.and_then(|mut cluster| cluster.members.remove(id));
-    Ok(member.map(|member| (member.node, LogOwner::ClusterMember(member.resource_id))))
+    Ok(member.map(|member| (member.node, LogFileOwner::ClusterMember(member.resource_id))))
 }

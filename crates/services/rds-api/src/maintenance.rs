@@ -1,66 +1,69 @@
 //! `DescribePendingMaintenanceActions`, `ApplyPendingMaintenanceAction`: newer minor versions that hosts have.
 
 use quorate_base::Arn;
-use quorate_control::{Stored, Txn, retry};
-use quorate_rds::decide::patch::newer_version;
-use quorate_rds::model::{Host, Instance};
+use quorate_control::{StoredRecord, Txn, retry};
+use quorate_rds::decide::minor_upgrade::newer_version;
+use quorate_rds::model::{HostEngineList, Instance};
 use quorate_wire::page::PageRequest;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::filter::Filters;
-use crate::instance::Fleet;
-use crate::instance::fleet::id_of;
-use crate::{Context, RdsError, Reply};
+use crate::filter::DescribeFilters;
+use crate::instance::DatabaseInventory;
+use crate::instance::inventory::id_of;
+use crate::{RdsError, Reply, RequestContext};
 
 /// AWS's name for the pending maintenance action that upgrades to a newer minor version.
 const UPGRADE: &str = "db-upgrade";
 
 /// A pending minor version upgrade: a newer version that a DB instance's hosts have installed.
-struct Offered {
+struct PendingMinorUpgrade {
     version: String,
     /// When the user chose to apply the upgrade: `immediate` or `next-maintenance`. None if the user has not opted in.
     opted: Option<&'static str>,
 }
 
-fn offered(instance: &Instance, hosts: &[Stored<Host>]) -> Option<Offered> {
+fn offered(
+    instance: &Instance,
+    hosts: &[StoredRecord<HostEngineList>],
+) -> Option<PendingMinorUpgrade> {
     let of = |node: &quorate_base::NodeId| hosts.iter().find(|host| host.id == node.as_str());
     let members = instance.topology.members.keys();
-    let own: Option<Vec<&Host>> = members.map(|node| Some(&of(node)?.record)).collect();
+    let own: Option<Vec<&HostEngineList>> = members.map(|node| Some(&of(node)?.record)).collect();
     let version = newer_version(instance, &own?)?;
     let waits = instance.pending.engine_version.is_some();
     let opted = match instance.pending.apply_now {
         true => "immediate",
         false => "next-maintenance",
     };
-    Some(Offered {
+    Some(PendingMinorUpgrade {
         version,
         opted: waits.then_some(opted),
     })
 }
 
-fn element(context: &Context<'_>, id: &str, offered: &Offered) -> Element {
-    let action = Element::new("PendingMaintenanceAction")
+fn element(context: &RequestContext<'_>, id: &str, offered: &PendingMinorUpgrade) -> XmlElement {
+    let action = XmlElement::new("PendingMaintenanceAction")
         .field("Action", UPGRADE)
         .field_if("OptInStatus", offered.opted)
         .field(
             "Description",
             format!("Upgrade to minor version {}", offered.version),
         );
-    Element::new("ResourcePendingMaintenanceActions")
+    XmlElement::new("ResourcePendingMaintenanceActions")
         .field("ResourceIdentifier", context.arn("db", id))
-        .with(Element::new("PendingMaintenanceActionDetails").with(action))
+        .with(XmlElement::new("PendingMaintenanceActionDetails").with(action))
 }
 
 /// `DescribePendingMaintenanceActions`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
-    let filters = Filters::read(params, &["db-cluster-id", "db-instance-id"])?;
+    let filters = DescribeFilters::read(params, &["db-cluster-id", "db-instance-id"])?;
     let resource = params
         .text("ResourceIdentifier")
         .map(|arn| id_of(context, arn));
-    let hosts: Vec<Stored<Host>> = context.list().await?;
-    let fleet = Fleet::read(context).await?;
+    let hosts: Vec<StoredRecord<HostEngineList>> = context.list().await?;
+    let fleet = DatabaseInventory::read(context).await?;
     let view = fleet.instances.iter().filter(|instance| {
         resource.as_ref().is_none_or(|id| *id == instance.id)
             && filters.pass(|name, value| {
@@ -77,7 +80,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 }
 
 /// `ApplyPendingMaintenanceAction`.
-pub(crate) async fn apply(context: &Context<'_>) -> Reply {
+pub(crate) async fn apply(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let resource = params.required("ResourceIdentifier")?;
     let action = params.required("ApplyAction")?;
@@ -93,8 +96,8 @@ pub(crate) async fn apply(context: &Context<'_>) -> Reply {
         return Err(missing());
     }
     retry(|| async {
-        let fleet = Fleet::read(context).await?;
-        let hosts: Vec<Stored<Host>> = context.list().await?;
+        let fleet = DatabaseInventory::read(context).await?;
+        let hosts: Vec<StoredRecord<HostEngineList>> = context.list().await?;
         let id = id_of(context, resource);
         let stored = fleet
             .instances

@@ -1,28 +1,28 @@
 //! Changes of a master password, and of the secret that keeps it.
 
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 use quorate_rds::model::PasswordVerifier;
-use quorate_rds::offerings::Program;
-use quorate_secrets::{Secret, arn, new_id};
-use quorate_wire::xml::Element;
+use quorate_rds::offerings::EngineProgram;
+use quorate_secrets::{MasterUserSecret, arn, new_id};
+use quorate_wire::xml::XmlElement;
 
-use crate::recorded::key_arn;
-use crate::{Context, RdsError, Result, refused};
+use crate::stored_options::key_arn;
+use crate::{RdsError, RequestContext, Result, refused};
 
 /// A managed master password's secret, created together with its database.
 #[derive(Debug, Clone)]
-pub(crate) struct NewSecret {
+pub(crate) struct NewMasterSecret {
     pub(crate) id: String,
-    pub(crate) record: Secret,
+    pub(crate) record: MasterUserSecret,
 }
 
-impl NewSecret {
+impl NewMasterSecret {
     /// Creates the secret if the request for a new `db` or `cluster` asks for a managed password.
     pub(crate) fn requested(
-        context: &Context<'_>,
+        context: &RequestContext<'_>,
         kind: &str,
         username: &str,
-    ) -> Result<Option<NewSecret>> {
+    ) -> Result<Option<NewMasterSecret>> {
         let params = &context.params;
         if params.boolean("ManageMasterUserPassword")? != Some(true) {
             return Ok(None);
@@ -31,21 +31,21 @@ impl NewSecret {
             return Err(both());
         }
 
-        Ok(Some(NewSecret {
+        Ok(Some(NewMasterSecret {
             id: new_id(kind),
-            record: Secret::new(username, context.bound_key("MasterUserSecretKmsKeyId")?),
+            record: MasterUserSecret::new(username, context.bound_key("MasterUserSecretKmsKeyId")?),
         }))
     }
 
     /// Adds the creation of the secret, if there is one, to a transaction.
-    pub(crate) fn insert(secret: Option<&NewSecret>, txn: Txn) -> Txn {
+    pub(crate) fn insert(secret: Option<&NewMasterSecret>, txn: Txn) -> Txn {
         match secret {
             Some(new) => txn.insert(&new.id, &new.record),
             None => txn,
         }
     }
 
-    pub(crate) fn verifier(&self, program: Program) -> PasswordVerifier {
+    pub(crate) fn verifier(&self, program: EngineProgram) -> PasswordVerifier {
         program.verifier(&self.record.current.password)
     }
 }
@@ -58,61 +58,61 @@ fn both() -> RdsError {
 
 /// The change that a modification makes to a managed password.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct MasterChange {
+pub(crate) struct MasterPasswordChange {
     /// The verifier of the password that RDS generated.
     pub(crate) verifier: Option<PasswordVerifier>,
     /// The id of the Secrets Manager secret that holds the master password after this change; none if RDS does not manage it.
     pub(crate) secret: Option<String>,
-    edit: Option<Edit>,
+    edit: Option<MasterSecretEdit>,
 }
 
 #[derive(Debug, Clone)]
-enum Edit {
-    Insert(NewSecret),
-    Rotate(Stored<Secret>, Box<Secret>),
+enum MasterSecretEdit {
+    Insert(NewMasterSecret),
+    Rotate(StoredRecord<MasterUserSecret>, Box<MasterUserSecret>),
     Discard(String),
 }
 
-impl MasterChange {
+impl MasterPasswordChange {
     /// Reads how the request changes the management of the master password. `secret` is the id of its current Secrets Manager
     /// secret. `kind` and `username` are used if a new secret is created.
     pub(crate) async fn requested(
-        context: &Context<'_>,
+        context: &RequestContext<'_>,
         secret: Option<&String>,
         (kind, username): (&str, &str),
-        program: Program,
-    ) -> Result<MasterChange> {
+        program: EngineProgram,
+    ) -> Result<MasterPasswordChange> {
         let params = &context.params;
         let managed = params.boolean("ManageMasterUserPassword")?;
         let rotates = params.flag("RotateMasterUserPassword")?;
         let names_one = params.text("MasterUserPassword").is_some();
         match secret {
             None if managed == Some(true) => {
-                let new = NewSecret::requested(context, kind, username)?.ok_or_else(both)?;
-                Ok(MasterChange {
+                let new = NewMasterSecret::requested(context, kind, username)?.ok_or_else(both)?;
+                Ok(MasterPasswordChange {
                     verifier: Some(new.verifier(program)),
                     secret: Some(new.id.clone()),
-                    edit: Some(Edit::Insert(new)),
+                    edit: Some(MasterSecretEdit::Insert(new)),
                 })
             }
             None if rotates => refused(
                 "You can't specify RotateMasterUserPassword because ManageMasterUserPassword isn't enabled.",
             ),
-            None => Ok(MasterChange::default()),
+            None => Ok(MasterPasswordChange::default()),
             Some(id) if managed == Some(false) => {
                 if !names_one {
                     return refused(
                         "You must specify MasterUserPassword when you disable ManageMasterUserPassword.",
                     );
                 }
-                Ok(MasterChange {
-                    edit: Some(Edit::Discard(id.clone())),
-                    ..MasterChange::default()
+                Ok(MasterPasswordChange {
+                    edit: Some(MasterSecretEdit::Discard(id.clone())),
+                    ..MasterPasswordChange::default()
                 })
             }
             Some(_) if names_one => Err(both()),
             Some(id) if rotates => {
-                let Some(stored) = context.read::<Secret>(id).await? else {
+                let Some(stored) = context.read::<MasterUserSecret>(id).await? else {
                     return refused("The master user's secret does not exist.");
                 };
                 quorate_kms::require_usable(
@@ -121,15 +121,15 @@ impl MasterChange {
                 )?;
                 let another = stored.record.rotated();
                 let verifier = program.verifier(&another.current.password);
-                Ok(MasterChange {
+                Ok(MasterPasswordChange {
                     verifier: Some(verifier),
                     secret: Some(id.clone()),
-                    edit: Some(Edit::Rotate(stored, Box::new(another))),
+                    edit: Some(MasterSecretEdit::Rotate(stored, Box::new(another))),
                 })
             }
-            Some(id) => Ok(MasterChange {
+            Some(id) => Ok(MasterPasswordChange {
                 secret: Some(id.clone()),
-                ..MasterChange::default()
+                ..MasterPasswordChange::default()
             }),
         }
     }
@@ -138,29 +138,32 @@ impl MasterChange {
     pub(crate) fn add_to(&self, txn: Txn) -> Txn {
         match &self.edit {
             None => txn,
-            Some(Edit::Insert(new)) => NewSecret::insert(Some(new), txn),
-            Some(Edit::Rotate(stored, rotated)) => txn.replace(stored, &**rotated),
-            Some(Edit::Discard(id)) => txn.discard::<Secret>(id),
+            Some(MasterSecretEdit::Insert(new)) => NewMasterSecret::insert(Some(new), txn),
+            Some(MasterSecretEdit::Rotate(stored, rotated)) => txn.replace(stored, &**rotated),
+            Some(MasterSecretEdit::Discard(id)) => txn.discard::<MasterUserSecret>(id),
         }
     }
 }
 
 /// Adds `MasterUserSecret` to an instance or a cluster as the API shows it.
 pub(crate) fn with_secret(
-    element: Element,
-    context: &Context<'_>,
+    element: XmlElement,
+    context: &RequestContext<'_>,
     secret: Option<&String>,
     is_changing: bool,
-) -> Element {
+) -> XmlElement {
     element.with_all(secret.map(|id| {
         let view = context.catalog().view();
-        let read = view.read::<Secret>(id).and_then(|stored| {
+        let read = view.read::<MasterUserSecret>(id).and_then(|stored| {
             let key = stored.and_then(|stored| stored.record.key);
-            Ok((quorate_kms::Lock::of(view, key.as_deref())?.is_some(), key))
+            Ok((
+                quorate_kms::UnusableKeyRecord::of(view, key.as_deref())?.is_some(),
+                key,
+            ))
         });
         // Report the master password's secret as impaired if its record cannot be read, since RDS cannot use it then.
         let (is_impaired, key) = read.unwrap_or((true, None));
-        Element::new("MasterUserSecret")
+        XmlElement::new("MasterUserSecret")
             .field(
                 "KmsKeyId",
                 key_arn(

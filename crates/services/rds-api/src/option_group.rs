@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use quorate_control::{Stored, Txn, retry};
-use quorate_rds::model::{OptionGroup, Settings};
+use quorate_control::{StoredRecord, Txn, retry};
+use quorate_rds::model::{InstanceSettings, OptionGroup};
 use quorate_rds::offerings::{AUDIT_OPTION, ApiEngine, audit_settings, family_of, major_of};
 use quorate_wire::page::PageRequest;
-use quorate_wire::query::Params;
+use quorate_wire::query::QueryParams;
 use quorate_wire::subnets::OWN_VPC;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::engines::Engines;
-use crate::filter::Filters;
-use crate::instance::{Fleet, check};
-use crate::{Context, RdsError, Reply, Result, identifier, invalid, refused};
+use crate::engines::AvailableEngines;
+use crate::filter::DescribeFilters;
+use crate::instance::{DatabaseInventory, validation};
+use crate::{RdsError, Reply, RequestContext, Result, identifier, invalid, refused};
 
 const NAME: &str = "OptionGroupName";
 const DEFAULT_PREFIX: &str = "default:";
@@ -26,7 +26,7 @@ pub(crate) fn default_of(engine: &str, engine_version: &str) -> String {
 }
 
 /// The name of the option group that an instance with these settings is in.
-pub(crate) fn of_settings(settings: &Settings) -> String {
+pub(crate) fn of_settings(settings: &InstanceSettings) -> String {
     let default = || default_of(&settings.engine, &settings.engine_version);
     settings.option_group.clone().unwrap_or_else(default)
 }
@@ -34,7 +34,7 @@ pub(crate) fn of_settings(settings: &Settings) -> String {
 /// The option group that a request names for an instance of this engine and version, or `before` if it names none. None stands for
 /// the default group.
 pub(crate) async fn requested(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     engine: &str,
     engine_version: &str,
     before: Option<&String>,
@@ -48,7 +48,12 @@ pub(crate) async fn requested(
     let group = find(context, name).await?;
     let family = format!("{}{}", group.record.engine, group.record.major_version);
     let own = family_of(engine, engine_version);
-    if family == own || Engines::read(context).await?.running_family(&family) == own {
+    if family == own
+        || AvailableEngines::read(context)
+            .await?
+            .running_family(&family)
+            == own
+    {
         return Ok(Some(group.id));
     }
     refused(format!(
@@ -61,18 +66,22 @@ pub(crate) async fn requested(
 
 /// Adds an unchanged rewrite of this option group to `txn`, so that a concurrent deletion of the group conflicts with it. A `name`
 /// of none means the default group, which needs no guard.
-pub(crate) async fn hold(context: &Context<'_>, txn: Txn, name: Option<&String>) -> Result<Txn> {
+pub(crate) async fn hold(
+    context: &RequestContext<'_>,
+    txn: Txn,
+    name: Option<&String>,
+) -> Result<Txn> {
     let Some(name) = name else { return Ok(txn) };
     Ok(txn.hold(&context.read::<OptionGroup>(name).await?))
 }
 
 /// `CreateOptionGroup`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = identifier::group_name(params, NAME)?;
-    let engine = check::engine(params.required("EngineName")?)?;
+    let engine = validation::engine(params.required("EngineName")?)?;
     let major_version = params.required("MajorEngineVersion")?;
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let majors = majors(&engines, engine);
     if !majors.contains(&major_version) && engines.substitute(engine, major_version).is_none() {
         return invalid(format!(
@@ -95,21 +104,21 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
 }
 
 /// The major versions of an engine that hosts have.
-fn majors(engines: &Engines, engine: ApiEngine) -> Vec<&str> {
+fn majors(engines: &AvailableEngines, engine: ApiEngine) -> Vec<&str> {
     let mut majors: Vec<&str> = engines.versions(engine).map(major_of).collect();
     majors.dedup();
     majors
 }
 
 /// `DescribeOptionGroups`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
-    Filters::read(params, &[])?;
-    let stored: Vec<Stored<OptionGroup>> = context.list().await?;
+    DescribeFilters::read(params, &[])?;
+    let stored: Vec<StoredRecord<OptionGroup>> = context.list().await?;
     let mut groups: Vec<(String, OptionGroup)> =
         stored.into_iter().map(|s| (s.id, s.record)).collect();
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     for engine in ApiEngine::ALL.into_iter().filter(|e| !e.is_clusters()) {
         let defaults = majors(&engines, engine).into_iter().map(|major| {
             let group = OptionGroup {
@@ -140,18 +149,18 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 }
 
 /// `DescribeOptionGroupOptions`.
-pub(crate) async fn describe_options(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe_options(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     PageRequest::read(params)?;
-    let engine = check::engine(params.required("EngineName")?)?;
+    let engine = validation::engine(params.required("EngineName")?)?;
     let requested = params.text("MajorEngineVersion");
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let majors = majors(&engines, engine).into_iter();
     let majors = majors.filter(|major| requested.is_none_or(|requested| requested == *major));
     let settings = |major: &str| audit_settings(engine.program_of(major));
     let majors = majors.filter(|major| !settings(major).is_empty());
-    let options = Element::list("OptionGroupOptions", majors, |major| {
-        Element::new("OptionGroupOption")
+    let options = XmlElement::list("OptionGroupOptions", majors, |major| {
+        XmlElement::new("OptionGroupOption")
             .field("Name", AUDIT_OPTION)
             .field("Description", DESCRIPTION)
             .field("EngineName", engine.name())
@@ -159,11 +168,11 @@ pub(crate) async fn describe_options(context: &Context<'_>) -> Reply {
             .field("PortRequired", false)
             .field("Persistent", false)
             .field("Permanent", false)
-            .with(Element::list(
+            .with(XmlElement::list(
                 "OptionGroupOptionSettings",
                 settings(major),
                 |setting| {
-                    Element::new("OptionGroupOptionSetting")
+                    XmlElement::new("OptionGroupOptionSetting")
                         .field("SettingName", setting.name)
                         .field("DefaultValue", setting.default)
                         .field("ApplyType", "DYNAMIC")
@@ -175,7 +184,7 @@ pub(crate) async fn describe_options(context: &Context<'_>) -> Reply {
 }
 
 /// `ModifyOptionGroup`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = params.required(NAME)?;
     let included = params.structures("OptionsToInclude", "OptionConfiguration");
@@ -208,7 +217,7 @@ fn settings_of(
     engine: &str,
     major_version: &str,
     name: &str,
-    option: &Params<'_>,
+    option: &QueryParams<'_>,
 ) -> Result<BTreeMap<String, String>> {
     let program = ApiEngine::find(engine).map(|engine| engine.program_of(major_version));
     let known = program.map_or(&[][..], audit_settings);
@@ -245,11 +254,11 @@ fn settings_of(
 }
 
 /// `DeleteOptionGroup`.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required(NAME)?;
     retry(|| async {
         let group = find(context, name).await?;
-        let fleet = Fleet::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
         if let Some(user) = fleet.user_of_option_group(&group.id) {
             return Err(RdsError::InvalidOptionGroupState(format!(
                 "The option group '{}' cannot be deleted because it is in use by the DB instance {user}.",
@@ -262,7 +271,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
     .await
 }
 
-async fn find(context: &Context<'_>, name: &str) -> Result<Stored<OptionGroup>> {
+async fn find(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord<OptionGroup>> {
     if name.starts_with(DEFAULT_PREFIX) {
         return Err(RdsError::InvalidOptionGroupState(format!(
             "The option group {name} is the default group of its engine version and cannot be changed."
@@ -272,26 +281,26 @@ async fn find(context: &Context<'_>, name: &str) -> Result<Stored<OptionGroup>> 
     stored.ok_or_else(|| RdsError::OptionGroupNotFound(name.to_owned()))
 }
 
-fn to_element(context: &Context<'_>, name: &str, group: &OptionGroup) -> Element {
-    Element::new("OptionGroup")
+fn to_element(context: &RequestContext<'_>, name: &str, group: &OptionGroup) -> XmlElement {
+    XmlElement::new("OptionGroup")
         .field(NAME, name)
         .field("OptionGroupDescription", &group.description)
         .field("EngineName", &group.engine)
         .field("MajorEngineVersion", &group.major_version)
-        .with(Element::list(
+        .with(XmlElement::list(
             "Options",
             &group.options,
             |(name, settings)| {
-                Element::new("Option")
+                XmlElement::new("Option")
                     .field("OptionName", name)
                     .field("OptionDescription", DESCRIPTION)
                     .field("Persistent", false)
                     .field("Permanent", false)
-                    .with(Element::list(
+                    .with(XmlElement::list(
                         "OptionSettings",
                         settings,
                         |(name, value)| {
-                            Element::new("OptionSetting")
+                            XmlElement::new("OptionSetting")
                                 .field("Name", name)
                                 .field("Value", value)
                                 .field("ApplyType", "DYNAMIC")

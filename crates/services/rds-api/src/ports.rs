@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use quorate_control::{Endpoint, EndpointAddress, PortTable, Txn};
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::clusters::records::{endpoints, writer_endpoint_id};
+use quorate_rds::clusters::transitions::{endpoints, writer_endpoint_id};
 
-use crate::instance::fleet::{Fleet, conflict};
-use crate::{Context, RdsError, Result};
+use crate::instance::inventory::{DatabaseInventory, conflict};
+use crate::{RdsError, RequestContext, Result};
 
 /// Adds new endpoints' claims of their addresses to a transaction. The addresses were free on this gateway. If another gateway
 /// claimed one concurrently, the request is retried and gets another.
 pub(crate) async fn claim_new<'e>(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     txn: Txn,
     endpoints: impl IntoIterator<Item = (&'e str, EndpointAddress)>,
 ) -> Result<Txn> {
@@ -25,7 +25,7 @@ pub(crate) async fn claim_new<'e>(
 
 /// Adds the address claims of all endpoints of a cluster to a transaction. Existing endpoints keep their addresses.
 pub(crate) async fn claim_of_cluster(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     txn: Txn,
     id: &str,
     cluster: &Cluster,
@@ -39,8 +39,8 @@ pub(crate) async fn claim_of_cluster(
 
 /// Adds a write to `txn` that reserves a new address (IP and port) for an existing endpoint.
 pub(crate) async fn claim_other(
-    context: &Context<'_>,
-    fleet: &Fleet,
+    context: &RequestContext<'_>,
+    fleet: &DatabaseInventory,
     txn: Txn,
     endpoint: &str,
     at: EndpointAddress,
@@ -61,7 +61,7 @@ pub(crate) async fn claim_other(
 /// The new addresses of a cluster's other endpoints, by id, when its writer endpoint moves to this port. As at AWS they get the
 /// same port; any that cannot is omitted. Call it once per request, after moving the writer's.
 pub(crate) fn others_of_cluster(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     id: &str,
     cluster: &Cluster,
     port: u16,
@@ -85,7 +85,7 @@ pub(crate) fn others_of_cluster(
 /// Reserves an address with a new port for an existing endpoint, on its current IP if the port is free there. `pending` is an
 /// address to which the endpoint is already about to move. Call it once per request: the gateway starts listening at once.
 pub(crate) fn other_port(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     present: EndpointAddress,
     pending: Option<EndpointAddress>,
     port: u16,

@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use quorate_base::{RegionName, WindowHour, ZoneName};
-use quorate_control::{Catalog, EndpointHost, EndpointPorts, Links};
-use quorate_rds::logs::NodeLogs;
+use quorate_base::{BackupWindowHour, RegionName, ZoneName};
+use quorate_control::{Catalog, EndpointAllocator, EndpointHost, RegionLinks};
+use quorate_rds::log_file_rpc::LogFileClient;
 use quorate_wire::subnets::SubnetSource;
 
 /// The API's dependencies in one region.
@@ -17,9 +17,9 @@ pub struct RdsRegion {
     /// The region's catalog.
     pub catalog: Catalog,
     /// The region's links to other regions.
-    pub links: Arc<Links>,
+    pub links: Arc<RegionLinks>,
     /// The hour, in UTC, at which resources' default backup window begins. The default maintenance window derives from it.
-    pub window_hour: WindowHour,
+    pub window_hour: BackupWindowHour,
     /// The address that endpoints share, as in `127.0.0.1`.
     pub endpoint_address: IpAddr,
     /// Determines the host (DNS name or IP address) that API responses give for each endpoint.
@@ -29,9 +29,9 @@ pub struct RdsRegion {
     /// Whether the nearest installed engine version substitutes for a requested one that no host has.
     pub nearest_versions: bool,
     /// The allocator of endpoint addresses.
-    pub ports: Arc<dyn EndpointPorts>,
+    pub ports: Arc<dyn EndpointAllocator>,
     /// The client that fetches engines' log files from nodes.
-    pub logs: Arc<dyn NodeLogs>,
+    pub logs: Arc<dyn LogFileClient>,
     /// `CACertificateIdentifier`.
     pub ca_identifier: String,
 }

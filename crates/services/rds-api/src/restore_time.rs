@@ -1,13 +1,13 @@
 //! The point in time that a restore requests, and the errors if it is not restorable.
 
-use quorate_backup::Unrestorable;
+use quorate_backup::UnrestorableReason;
 use quorate_base::UnixMillis;
-use quorate_wire::query::Params;
+use quorate_wire::query::QueryParams;
 
 use crate::{RdsError, Result, invalid};
 
 /// The point in time in the parameter `name`; none means the latest.
-pub(crate) fn requested(params: &Params<'_>, name: &str) -> Result<Option<UnixMillis>> {
+pub(crate) fn requested(params: &QueryParams<'_>, name: &str) -> Result<Option<UnixMillis>> {
     let latest = params.flag("UseLatestRestorableTime")?;
     match (params.text(name), latest) {
         (Some(_), true) => Err(RdsError::InvalidCombination(format!(
@@ -27,19 +27,19 @@ pub(crate) fn requested(params: &Params<'_>, name: &str) -> Result<Option<UnixMi
 }
 
 /// Builds the API error for a point-in-time restore that is not possible. `what` names the source, as in `DB cluster books`.
-pub(crate) fn refused(what: &str, why: Unrestorable) -> RdsError {
+pub(crate) fn refused(what: &str, why: UnrestorableReason) -> RdsError {
     let short = what.split(' ').take(2).collect::<Vec<_>>().join(" ");
     match why {
-        Unrestorable::Nothing => RdsError::InvalidRestore(format!(
+        UnrestorableReason::Nothing => RdsError::InvalidRestore(format!(
             "{what} has no automated backup to restore from yet."
         )),
-        Unrestorable::TooEarly(earliest) => RdsError::InvalidValue(format!(
+        UnrestorableReason::TooEarly(earliest) => RdsError::InvalidValue(format!(
             "The specified {short} cannot be restored to a time earlier than {earliest}."
         )),
-        Unrestorable::TooLate(latest) => RdsError::InvalidValue(format!(
+        UnrestorableReason::TooLate(latest) => RdsError::InvalidValue(format!(
             "The specified {short} cannot be restored to a time later than {latest}."
         )),
-        Unrestorable::Gap(before, after) => RdsError::InvalidValue(format!(
+        UnrestorableReason::Gap(before, after) => RdsError::InvalidValue(format!(
             "The specified {short} cannot be restored to a time between {before} and {after}: its log could not be \
              archived then."
         )),

@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use quorate_base::RegionName;
-use quorate_wire::access::{Depth, Need};
-use quorate_wire::members::Request;
+use quorate_wire::access::{ContextDepth, RequiredPermission};
+use quorate_wire::parameters::ActionRequest;
 use quorate_wire::query_service::{QueryApi, QueryCall, QueryService};
-use quorate_wire::service::Service;
+use quorate_wire::service::AwsService;
 
 use crate::dispatch::dispatch;
 use crate::model::member as m;
 use crate::region::RdsRegion;
-use crate::{Context, RdsError, Reply, permissions};
+use crate::{RdsError, Reply, RequestContext, permissions};
 
 /// Engines, families, windows, and the names that RDS stores in lower case. The name of a blue/green deployment keeps its case, as
 /// do those of databases and users.
@@ -37,7 +37,7 @@ const CASELESS: &[&str] = &[
 /// RDS, in all regions that a gateway serves.
 #[must_use]
 #[inline(never)]
-pub fn rds_service(regions: Vec<RdsRegion>) -> Arc<dyn Service> {
+pub fn rds_service(regions: Vec<RdsRegion>) -> Arc<dyn AwsService> {
     Arc::new(QueryService::<RdsApi>::new(regions))
 }
 
@@ -60,7 +60,10 @@ impl QueryApi for RdsApi {
         dispatch(request.action, &context(request)).await
     }
 
-    async fn needs(request: QueryCall<'_, RdsRegion>, depth: Depth) -> Result<Vec<Need>, RdsError> {
+    async fn needs(
+        request: QueryCall<'_, RdsRegion>,
+        depth: ContextDepth,
+    ) -> Result<Vec<RequiredPermission>, RdsError> {
         permissions::needs(&context(request), depth).await
     }
 
@@ -69,12 +72,12 @@ impl QueryApi for RdsApi {
     }
 }
 
-fn context(request: QueryCall<'_, RdsRegion>) -> Context<'_> {
-    Context {
+fn context(request: QueryCall<'_, RdsRegion>) -> RequestContext<'_> {
+    RequestContext {
         region: request.region,
         account: request.account,
         called: request.host,
-        request: Request {
+        request: ActionRequest {
             action: request.action,
             params: request.params.clone(),
         },

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::model::SubnetGroup;
 use quorate_wire::page::PageRequest;
-use quorate_wire::subnets::{OWN_VPC, Placed, one_in_each, spread};
-use quorate_wire::xml::Element;
+use quorate_wire::subnets::{OWN_VPC, SubnetPlacement, one_in_each, spread};
+use quorate_wire::xml::XmlElement;
 
-use crate::filter::Filters;
-use crate::instance::Fleet;
-use crate::{Context, RdsError, Reply, Result, identifier, invalid};
+use crate::filter::DescribeFilters;
+use crate::instance::DatabaseInventory;
+use crate::{RdsError, Reply, RequestContext, Result, identifier, invalid};
 
 /// The group that instances are in when none is asked for. Not stored.
 pub(crate) const DEFAULT_GROUP: &str = "default";
@@ -20,14 +20,14 @@ const SUBNETS_MAX: usize = 20;
 const ZONES_MIN: usize = 2;
 
 /// `CreateDBSubnetGroup`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = identifier::subnet_group_name(params.required(NAME)?)?;
     if name == DEFAULT_GROUP {
         return invalid("The parameter DBSubnetGroupName must not be default.");
     }
     let description = params.required("DBSubnetGroupDescription")?.to_owned();
-    let Placed { subnets, vpc } = subnets(context).await?;
+    let SubnetPlacement { subnets, vpc } = subnets(context).await?;
     let group = SubnetGroup {
         description,
         subnets,
@@ -41,9 +41,9 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
 }
 
 /// `DescribeDBSubnetGroups`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
-    Filters::read(&context.params, &[])?;
+    DescribeFilters::read(&context.params, &[])?;
     let mut groups: Vec<(String, SubnetGroup)> = context
         .list::<SubnetGroup>()
         .await?
@@ -64,7 +64,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 }
 
 /// `ModifyDBSubnetGroup`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required(NAME)?.to_ascii_lowercase();
     let description = context.params.text("DBSubnetGroupDescription");
     let placed = subnets(context).await?;
@@ -83,11 +83,11 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 }
 
 /// `DeleteDBSubnetGroup`.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required(NAME)?.to_ascii_lowercase();
     retry(|| async {
         let stored = stored(context, &name).await?;
-        let fleet = Fleet::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
         if let Some(user) = fleet.user_of_subnet_group(&name) {
             return Err(RdsError::InvalidSubnetGroupState(format!(
                 "Cannot delete the subnet group '{name}' because at least one database instance: {user} is still using it."
@@ -102,9 +102,9 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 
 /// Looks up a subnet group. The default group has no stored record.
 pub(crate) async fn find(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
-) -> Result<(String, SubnetGroup, Option<Stored<SubnetGroup>>)> {
+) -> Result<(String, SubnetGroup, Option<StoredRecord<SubnetGroup>>)> {
     let id = name.to_ascii_lowercase();
     if id == DEFAULT_GROUP {
         return Ok((id, default_group(context), None));
@@ -117,7 +117,7 @@ pub(crate) async fn find(
 }
 
 /// The default subnet group, with one subnet in each zone.
-pub(crate) fn default_group(context: &Context<'_>) -> SubnetGroup {
+pub(crate) fn default_group(context: &RequestContext<'_>) -> SubnetGroup {
     SubnetGroup {
         description: String::from("default"),
         subnets: one_in_each(&context.region.zones),
@@ -127,25 +127,33 @@ pub(crate) fn default_group(context: &Context<'_>) -> SubnetGroup {
 }
 
 /// The `DBSubnetGroup` element.
-pub(crate) fn to_element(context: &Context<'_>, name: &str, group: &SubnetGroup) -> Element {
-    Element::new("DBSubnetGroup")
+pub(crate) fn to_element(
+    context: &RequestContext<'_>,
+    name: &str,
+    group: &SubnetGroup,
+) -> XmlElement {
+    XmlElement::new("DBSubnetGroup")
         .field("DBSubnetGroupName", name)
         .field("DBSubnetGroupDescription", &group.description)
         .field("VpcId", group.vpc.as_deref().unwrap_or(OWN_VPC))
         .field("SubnetGroupStatus", "Complete")
-        .with(Element::list("Subnets", &group.subnets, |(id, zone)| {
-            Element::new("Subnet")
+        .with(XmlElement::list("Subnets", &group.subnets, |(id, zone)| {
+            XmlElement::new("Subnet")
                 .field("SubnetIdentifier", id)
-                .with(Element::new("SubnetAvailabilityZone").field("Name", zone))
-                .with(Element::new("SubnetOutpost"))
+                .with(XmlElement::new("SubnetAvailabilityZone").field("Name", zone))
+                .with(XmlElement::new("SubnetOutpost"))
                 .field("SubnetStatus", "Active")
         }))
         .field("DBSubnetGroupArn", context.arn("subgrp", name))
-        .with(Element::texts("SupportedNetworkTypes", "member", ["IPV4"]))
+        .with(XmlElement::texts(
+            "SupportedNetworkTypes",
+            "member",
+            ["IPV4"],
+        ))
 }
 
 /// The VPC of a subnet group, which may have been deleted.
-pub(crate) fn vpc_of(context: &Context<'_>, name: &str) -> String {
+pub(crate) fn vpc_of(context: &RequestContext<'_>, name: &str) -> String {
     let group = context.catalog().view().read::<SubnetGroup>(name);
     let group =
         group.inspect_err(|error| tracing::warn!(name, %error, "a subnet group cannot be read"));
@@ -156,7 +164,7 @@ pub(crate) fn vpc_of(context: &Context<'_>, name: &str) -> String {
         .unwrap_or_else(|| OWN_VPC.to_owned())
 }
 
-async fn stored(context: &Context<'_>, name: &str) -> Result<Stored<SubnetGroup>> {
+async fn stored(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord<SubnetGroup>> {
     if name == DEFAULT_GROUP {
         return Err(RdsError::InvalidSubnetGroupState(String::from(
             "The default DB subnet group cannot be modified or deleted.",
@@ -169,7 +177,7 @@ async fn stored(context: &Context<'_>, name: &str) -> Result<Stored<SubnetGroup>
 }
 
 /// Reads and validates a DB subnet group request's `SubnetIds`, and finds their zones and VPC.
-async fn subnets(context: &Context<'_>) -> Result<Placed> {
+async fn subnets(context: &RequestContext<'_>) -> Result<SubnetPlacement> {
     let given = context
         .params
         .texts("SubnetIds", "SubnetIdentifier")
@@ -194,7 +202,10 @@ async fn subnets(context: &Context<'_>) -> Result<Placed> {
 }
 
 /// Assigns a zone to each of these subnets, and finds their VPC. A forwarded EC2 endpoint is asked about them, if there is one.
-pub(crate) async fn place(context: &Context<'_>, subnets: &[&str]) -> Result<Placed> {
+pub(crate) async fn place(
+    context: &RequestContext<'_>,
+    subnets: &[&str],
+) -> Result<SubnetPlacement> {
     let known = match &context.region.subnets {
         Some(ec2) => ec2
             .describe(&context.region.name, subnets)

@@ -1,10 +1,10 @@
 //! Tags of every kind of resource.
 
 use quorate_base::Arn;
-use quorate_control::{Record, Stored, Txn, retry};
-use quorate_rds::blue_green::Deployment;
+use quorate_control::{Record, StoredRecord, Txn, retry};
+use quorate_rds::blue_green::BlueGreenDeployment;
 use quorate_rds::clusters::model::{Cluster, ClusterParameterGroup, ClusterSnapshot};
-use quorate_rds::clusters::records;
+use quorate_rds::clusters::transitions;
 use quorate_rds::global::GlobalCluster;
 use quorate_rds::model::{
     EventSubscription, Instance, OptionGroup, ParameterGroup, Snapshot, SubnetGroup, Tag,
@@ -14,34 +14,38 @@ use quorate_rds::proxies::Proxy;
 use quorate_wire::tags::{check_tag_count, put_tags, read_tag_keys, tag_list};
 
 use crate::clusters::multi_az;
-use crate::instance::Fleet;
-use crate::{Context, RdsError, Reply, Result, invalid};
+use crate::instance::DatabaseInventory;
+use crate::{RdsError, Reply, RequestContext, Result, invalid};
 
 type Tags = Vec<Tag>;
 
 /// `AddTagsToResource`.
-pub(crate) async fn add(context: &Context<'_>) -> Reply {
+pub(crate) async fn add(context: &RequestContext<'_>) -> Reply {
     let added = context.tags()?;
-    visit(context, Some(&|tags| put_tags(tags, &added))).await?;
+    read_or_edit(context, Some(&|tags| put_tags(tags, &added))).await?;
     Ok(Vec::new())
 }
 
 /// `RemoveTagsFromResource`.
-pub(crate) async fn remove(context: &Context<'_>) -> Reply {
+pub(crate) async fn remove(context: &RequestContext<'_>) -> Reply {
     let keys = read_tag_keys(&context.params)?;
     let edit = |tags: &mut Tags| tags.retain(|tag| !keys.contains(&tag.key.as_str()));
-    visit(context, Some(&edit)).await?;
+    read_or_edit(context, Some(&edit)).await?;
     Ok(Vec::new())
 }
 
 /// `ListTagsForResource`.
-pub(crate) async fn list(context: &Context<'_>) -> Reply {
-    Ok(vec![tag_list(&visit(context, None).await?)])
+pub(crate) async fn list(context: &RequestContext<'_>) -> Reply {
+    Ok(vec![tag_list(&read_or_edit(context, None).await?)])
 }
 
 /// The tags of a resource; none if it does not exist.
-pub(crate) async fn of_resource(context: &Context<'_>, kind: &str, id: &str) -> Result<Tags> {
-    match (Visit {
+pub(crate) async fn of_resource(
+    context: &RequestContext<'_>,
+    kind: &str,
+    id: &str,
+) -> Result<Tags> {
+    match (TagAccess {
         context,
         edit: None,
     })
@@ -54,10 +58,10 @@ pub(crate) async fn of_resource(context: &Context<'_>, kind: &str, id: &str) -> 
 }
 
 /// A function that edits an RDS resource's tags; none for a request that only reads them.
-pub(crate) type Edit<'e> = Option<&'e (dyn Fn(&mut Tags) + Sync)>;
+pub(crate) type TagEdit<'e> = Option<&'e (dyn Fn(&mut Tags) + Sync)>;
 
 /// Applies `edit`, if any, to the tags of the resource that the request names, and returns them.
-async fn visit(context: &Context<'_>, edit: Edit<'_>) -> Result<Tags> {
+async fn read_or_edit(context: &RequestContext<'_>, edit: TagEdit<'_>) -> Result<Tags> {
     let name = context.params.required("ResourceName")?;
     if let Some(global) = name.strip_prefix(&GlobalCluster::arn(context.account, "")) {
         return super::global::edit_tags(context, global, edit).await;
@@ -68,17 +72,17 @@ async fn visit(context: &Context<'_>, edit: Edit<'_>) -> Result<Tags> {
     let arn = name.parse::<Arn>().ok().filter(is_ours);
     let resource = arn.as_ref().and_then(|arn| arn.resource.split_once(':'));
     let (kind, id) = resource.unwrap_or_default();
-    let visit = Visit { context, edit };
+    let visit = TagAccess { context, edit };
     let id = id.to_ascii_lowercase();
     retry(|| visit.resource(name, kind, &id)).await
 }
 
-struct Visit<'v> {
-    context: &'v Context<'v>,
-    edit: Edit<'v>,
+struct TagAccess<'v> {
+    context: &'v RequestContext<'v>,
+    edit: TagEdit<'v>,
 }
 
-impl Visit<'_> {
+impl TagAccess<'_> {
     async fn resource(&self, arn: &str, kind: &str, id: &str) -> Result<Tags> {
         use RdsError as E;
         // A Multi-AZ DB cluster and its snapshots are stored as instance and instance snapshot records, under this derived id.
@@ -106,7 +110,7 @@ impl Visit<'_> {
             "db-proxy" => (self.in_proxy(kind, id).await?, E::ProxyNotFound),
             "db-proxy-endpoint" => (self.in_proxy(kind, id).await?, E::ProxyEndpointNotFound),
             "target-group" => (self.in_proxy(kind, id).await?, E::ProxyTargetGroupNotFound),
-            "deployment" => (self.record::<Deployment>(id, |it| &mut it.tags).await?, E::DeploymentNotFound),
+            "deployment" => (self.record::<BlueGreenDeployment>(id, |it| &mut it.tags).await?, E::DeploymentNotFound),
             "es" => (self.record::<EventSubscription>(id, |it| &mut it.tags).await?, E::SubscriptionNotFound),
             _ => return invalid(format!("Invalid resource name: {arn}")),
         };
@@ -119,7 +123,7 @@ impl Visit<'_> {
             return Ok(Some(tags));
         }
         // The DB instances of a Multi-AZ DB cluster have the cluster's tags.
-        let fleet = Fleet::read(self.context).await?;
+        let fleet = DatabaseInventory::read(self.context).await?;
         let id = multi_az::member(&fleet, id).map_or(id, |cluster| &cluster.id);
         self.record::<Instance>(id, |it| &mut it.tags).await
     }
@@ -156,7 +160,7 @@ impl Visit<'_> {
         &self,
         field: impl for<'c> Fn(&str, &'c mut Cluster) -> Option<&'c mut Tags>,
     ) -> Result<Option<Tags>> {
-        self.within(field, records::change).await
+        self.within(field, transitions::change).await
     }
 
     /// Reads or edits the tags of a resource that has no catalog id to look it up by. `field` is tried on every record of type `R`,
@@ -164,7 +168,7 @@ impl Visit<'_> {
     async fn within<R: Record>(
         &self,
         field: impl for<'r> Fn(&str, &'r mut R) -> Option<&'r mut Tags>,
-        change: fn(&Stored<R>, &R) -> Txn,
+        change: fn(&StoredRecord<R>, &R) -> Txn,
     ) -> Result<Option<Tags>> {
         for stored in self.context.list::<R>().await? {
             let mut record = stored.record.clone();

@@ -3,22 +3,24 @@
 use std::collections::BTreeMap;
 
 use quorate_base::{AccountId, Epoch, UnixMillis};
-use quorate_control::{Catalog, Observations, Roster, Session, Sessions};
+use quorate_control::{Catalog, NodeRoster, NodeSession, NodeSessions, NodeStatusReports};
 
 use crate::clusters::fixture::node;
-use crate::controller::{ControllerConfig, World};
-use crate::decide::storage::GrowthRules;
+use crate::controller::{ControllerConfig, ControllerInputs};
+use crate::decide::storage::StorageAutoscalingRules;
 use crate::events::ResourceOwner;
-use crate::model::{EngineVersion, Host, Instance, Member, MemberState, Status};
+use crate::model::{
+    EngineVersion, HostEngineList, Instance, InstanceMember, InstanceStatus, MemberState,
+};
 
 /// A host with these versions of PostgreSQL.
 #[must_use]
-pub fn host(versions: &[&str]) -> Host {
+pub fn host(versions: &[&str]) -> HostEngineList {
     let engine = |version: &&str| EngineVersion {
         engine: String::from("postgres"),
         version: (*version).to_owned(),
     };
-    Host {
+    HostEngineList {
         engines: versions.iter().map(engine).collect(),
         volumes_refused: None,
         knows_serverless: true,
@@ -35,7 +37,7 @@ pub fn host(versions: &[&str]) -> Host {
 
 /// Updates a new instance's record as the controller and the agents would, so that it is available with its primary in zone `a`.
 pub fn make_available(instance: &mut Instance) {
-    instance.status = Status::Available;
+    instance.status = InstanceStatus::Available;
     instance.topology.serving = Some(Epoch::FIRST);
     instance.topology.primary = Some(node('a'));
     let zones = if instance.settings.multi_az {
@@ -44,7 +46,7 @@ pub fn make_available(instance: &mut Instance) {
         "a"
     };
     for zone in zones.chars() {
-        let member = Member {
+        let member = InstanceMember {
             behind: None,
             state: MemberState::Running,
             address: None,
@@ -57,13 +59,13 @@ pub fn make_available(instance: &mut Instance) {
 
 /// The session of a zone's node, which is alive and has reported nothing.
 #[must_use]
-pub fn live_session(zone: char) -> Session {
-    Session {
+pub fn live_session(zone: char) -> NodeSession {
+    NodeSession {
         node: node(zone),
         alive: true,
         ended_ms: None,
         silent_ms: Some(0),
-        observed: Observations::default(),
+        observed: NodeStatusReports::default(),
     }
 }
 
@@ -72,7 +74,7 @@ pub fn live_session(zone: char) -> Session {
 /// # Panics
 /// If the catalog has a malformed record.
 #[must_use]
-pub fn poll_catalog(catalog: &Catalog, sessions: Vec<Session>) -> World {
+pub fn poll_catalog(catalog: &Catalog, sessions: Vec<NodeSession>) -> ControllerInputs {
     let config = ControllerConfig {
         owner: ResourceOwner {
             region: "us-east-1".parse().expect("it names a region"),
@@ -81,14 +83,15 @@ pub fn poll_catalog(catalog: &Catalog, sessions: Vec<Session>) -> World {
         standby_replace_after_ms: 60_000,
         backup_trial_every_ms: 86_400_000,
         storage_gib_bytes: 1 << 30,
-        storage_growth: GrowthRules::default(),
+        storage_growth: StorageAutoscalingRules::default(),
     };
-    let sessions = Sessions {
+    let sessions = NodeSessions {
         leader: node('a'),
         term: 1,
         sessions,
     };
     let view = catalog.view();
-    let roster = Roster::new(view, sessions, BTreeMap::new()).expect("the records are well formed");
-    World::poll(view, roster, &config).expect("the records are well formed")
+    let roster =
+        NodeRoster::new(view, sessions, BTreeMap::new()).expect("the records are well formed");
+    ControllerInputs::poll(view, roster, &config).expect("the records are well formed")
 }

@@ -3,18 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_control::{CatalogError, View};
-use quorate_engines::SettingsTaken;
+use quorate_engines::SettingsApplyStatus;
 use quorate_postgres::{RECOVERY_TARGET, raise_to};
 use sha2::{Digest, Sha256};
 
-use crate::effective::{EffectiveError, effective_parameters, force_ssl};
-use crate::model::{Instance, ParameterGroup, ParametersApplied};
-use crate::offerings::Program;
-use crate::withheld::Withheld;
+use crate::effective_parameters::{EffectiveParametersError, effective_parameters, force_ssl};
+use crate::model::{Instance, ParameterApplyState, ParameterGroup};
+use crate::offerings::EngineProgram;
+use crate::withheld_parameters::WithheldParameters;
 
 /// The parameters for a DB instance's engine, except those that depend on its role as primary or standby.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WantedParameters {
+pub struct DesiredParameters {
     /// The engine's settings, by name.
     pub settings: BTreeMap<String, String>,
     /// Whether connections without TLS are refused.
@@ -23,16 +23,16 @@ pub struct WantedParameters {
     pub token_logins: bool,
 }
 
-impl WantedParameters {
+impl DesiredParameters {
     /// The parameters that the instance's class, version and group ask for.
     pub fn of(
         instance: &Instance,
         group: Option<&ParameterGroup>,
-    ) -> Result<WantedParameters, EffectiveError> {
+    ) -> Result<DesiredParameters, EffectiveParametersError> {
         let settings = &instance.settings;
         let mut of_class =
-            WantedParameters::of_class(&settings.engine_version, &settings.class, group)?;
-        let later = Program::of_version(&settings.engine_version)
+            DesiredParameters::of_class(&settings.engine_version, &settings.class, group)?;
+        let later = EngineProgram::of_version(&settings.engine_version)
             .traits()
             .later_defaults;
         for (name, value) in later.iter().filter(|_| settings.has_later_defaults) {
@@ -42,7 +42,7 @@ impl WantedParameters {
         instance
             .access
             .restrict(instance.program(), &mut of_class.settings);
-        Ok(WantedParameters {
+        Ok(DesiredParameters {
             token_logins: settings.iam_authentication,
             ..of_class
         })
@@ -53,8 +53,8 @@ impl WantedParameters {
         engine_version: &str,
         class: &str,
         group: Option<&ParameterGroup>,
-    ) -> Result<WantedParameters, EffectiveError> {
-        Ok(WantedParameters {
+    ) -> Result<DesiredParameters, EffectiveParametersError> {
+        Ok(DesiredParameters {
             settings: effective_parameters(engine_version, class, group)?,
             force_ssl: force_ssl(engine_version, group),
             token_logins: false,
@@ -118,7 +118,7 @@ pub fn host_memory_bytes() -> u64 {
 /// evaluated.
 pub fn parameters_in_force(instance: &Instance, group: Option<&ParameterGroup>) -> bool {
     let applied = &instance.parameters_applied;
-    WantedParameters::of(instance, group)
+    DesiredParameters::of(instance, group)
         .is_ok_and(|wanted| !applied.pending_reboot && applied.digest == wanted.digest())
 }
 
@@ -181,16 +181,16 @@ pub fn without_effect_event(name: &str, why: &str) -> String {
     format!("The parameter {name} is recorded, but has no effect: {why}")
 }
 
-impl ParametersApplied {
+impl ParameterApplyState {
     /// The parameter apply status of an engine that was given the parameters with this digest, except the `withheld` ones that keep
     /// it from starting.
     #[must_use]
     pub fn of(
         digest: String,
-        taken: SettingsTaken,
+        taken: SettingsApplyStatus,
         group: Option<&ParameterGroup>,
-        withheld: &Withheld,
-    ) -> ParametersApplied {
+        withheld: &WithheldParameters,
+    ) -> ParameterApplyState {
         let settings = group.into_iter().flat_map(|group| &group.settings);
         let ignored = settings.filter_map(|(name, setting)| {
             Some((name.clone(), setting.ignored.as_ref()?.why.clone()))
@@ -202,7 +202,7 @@ impl ParametersApplied {
                 .into_iter()
                 .map(|name| (name, withheld.reason().to_owned())),
         );
-        ParametersApplied {
+        ParameterApplyState {
             digest,
             pending_reboot: taken.pending_restart,
             failed,
@@ -213,8 +213,8 @@ impl ParametersApplied {
     /// Returns the parameter apply status after the engine has restarted with the parameters that have this digest. Failed
     /// parameters stay listed until the next poll, so that their events are not emitted again.
     #[must_use]
-    pub fn restarted(&self, digest: &str) -> ParametersApplied {
-        ParametersApplied {
+    pub fn restarted(&self, digest: &str) -> ParameterApplyState {
+        ParameterApplyState {
             digest: digest.to_owned(),
             pending_reboot: false,
             ..self.clone()
@@ -224,7 +224,7 @@ impl ParametersApplied {
     /// The message for an event about the parameters that have failed or lost their effect since the earlier status `before`. None
     /// if there are none.
     #[must_use]
-    pub fn news(&self, before: &ParametersApplied) -> Option<String> {
+    pub fn change_event_message(&self, before: &ParameterApplyState) -> Option<String> {
         let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for (name, why) in self
             .failed
@@ -257,7 +257,7 @@ mod tests {
     #[test]
     fn a_class_that_is_larger_than_the_host_takes_a_quarter_of_it() {
         let class = |class: &str| {
-            let mut wanted = WantedParameters::of_class("15.18", class, None).unwrap();
+            let mut wanted = DesiredParameters::of_class("15.18", class, None).unwrap();
             wanted.fit_to_host(8 << 30, None);
             wanted.settings["shared_buffers"].clone()
         };
@@ -269,7 +269,7 @@ mod tests {
     #[test]
     fn a_followers_settings_are_raised_and_never_lowered() {
         let settings = [("max_connections", "50"), ("max_worker_processes", "16")];
-        let mut wanted = WantedParameters {
+        let mut wanted = DesiredParameters {
             settings: settings.map(|(n, v)| (n.to_owned(), v.to_owned())).into(),
             force_ssl: true,
             token_logins: false,

@@ -2,32 +2,34 @@
 //!
 //! An instance keeps its resource id, by which Terraform knows it. So its earlier backups stay its own.
 
-mod log;
+mod log_chains;
 
 use std::collections::BTreeSet;
 
-use quorate_backup::{LogRun, Manifest, cut_missing, end_chain};
+use quorate_backup::{LogFileSeries, PackedSnapshotManifest, cut_missing, end_chain};
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{
-    Archived, BackupDamage, CatalogError, DamageRemedy, Draft, Endpoint, Objects, Record,
-    Recoverable, RecoveryPlan, RestoreProgress, Stored, Txn, View, is_object_of, key_of,
+    ArchivedBackup, BackupDamage, BackupObjects, CatalogDraft, CatalogError, DamageRemedy,
+    Endpoint, Record, RecoveryHooks, RecoveryPlan, RestoreProgress, StoredRecord, Txn, View,
+    is_object_of, key_of,
 };
 
-use crate::blue_green::{Deployment, Stage};
+use crate::blue_green::{BlueGreenDeployment, BlueGreenStage};
 use crate::clusters::model::Cluster;
 use crate::clusters::multi_az::change_endpoints;
-use crate::clusters::records::member_endpoint_id;
+use crate::clusters::transitions::member_endpoint_id;
 use crate::decide::backup::{automated_of, bases_of, choose_restore, restorable_to};
 use crate::events::{ResourceOwner, instance_event};
 use crate::model::{
-    Desired, EngineInquiry, EngineParameters, Event, EventCategory, Follower, Following, Host,
-    Instance, InstanceBackup, MemberState, Order, Restore, Settings, Snapshot, SnapshotObject,
-    SnapshotStatus, Status, SuspectLog, Topology, reported_name,
+    CrossRegionFollower, CrossRegionSource, DesiredState, EngineParameters, Event, EventCategory,
+    HostEngineList, Instance, InstanceBackup, InstanceOperation, InstanceRestore, InstanceSettings,
+    InstanceStatus, InstanceTopology, MemberState, ParameterListRequest, Snapshot, SnapshotObject,
+    SnapshotStatus, SuspectLog, reported_name,
 };
 use crate::offerings::major_of;
-use crate::proxies::{Drain, ProxyGateway};
+use crate::proxies::{GatewayProxyReport, ProxyDrainRequest};
 
-pub use log::archived_log;
+pub use log_chains::archived_log;
 
 /// The reason recorded for the gap in an instance's archived log when the region is restored to an earlier state.
 pub const FORKED: &str = "the region went on from an earlier state";
@@ -35,21 +37,21 @@ pub const FORKED: &str = "the region went on from an earlier state";
 pub const ANY_AGE_DAYS: u32 = u32::MAX;
 
 /// The disaster recovery hook of DB instances.
-pub struct Instances;
+pub struct InstanceDisasterRecovery;
 
-impl Recoverable for Instances {
+impl RecoveryHooks for InstanceDisasterRecovery {
     fn kind(&self) -> &'static str {
         "instance"
     }
 
     fn local_tables(&self) -> &'static [&'static str] {
         &[
-            Host::TABLE,
-            EngineInquiry::TABLE,
+            HostEngineList::TABLE,
+            ParameterListRequest::TABLE,
             EngineParameters::TABLE,
             Event::TABLE,
-            Drain::TABLE,
-            ProxyGateway::TABLE,
+            ProxyDrainRequest::TABLE,
+            GatewayProxyReport::TABLE,
         ]
     }
 
@@ -57,8 +59,8 @@ impl Recoverable for Instances {
         &[Snapshot::TABLE, InstanceBackup::TABLE]
     }
 
-    fn redact_encrypted(&self, backups: &mut Draft) -> Result<(), CatalogError> {
-        let redact = |settings: &mut Settings| {
+    fn redact_encrypted(&self, backups: &mut CatalogDraft) -> Result<(), CatalogError> {
+        let redact = |settings: &mut InstanceSettings| {
             if settings.storage_encrypted {
                 settings.master_verifier = Default::default();
             }
@@ -86,10 +88,10 @@ impl Recoverable for Instances {
                 .is_some())
     }
 
-    fn archived(&self, backups: &Draft) -> Result<Vec<Archived>, CatalogError> {
+    fn archived(&self, backups: &CatalogDraft) -> Result<Vec<ArchivedBackup>, CatalogError> {
         let snapshots = backups.list::<Snapshot>()?;
-        let row = |(snapshot, object, at): (&Stored<Snapshot>, _, _)| {
-            Archived::snapshot(
+        let row = |(snapshot, object, at): (&StoredRecord<Snapshot>, _, _)| {
+            ArchivedBackup::snapshot(
                 &snapshot.id,
                 reported_name(&snapshot.record.instance),
                 at,
@@ -118,7 +120,8 @@ impl Recoverable for Instances {
     }
 
     fn parts(&self, manifest: &[u8]) -> Result<Vec<String>, String> {
-        let manifest = Manifest::decode(manifest).map_err(|error| error.to_string())?;
+        let manifest =
+            PackedSnapshotManifest::decode(manifest).map_err(|error| error.to_string())?;
         Ok(manifest
             .packs()
             .iter()
@@ -128,9 +131,9 @@ impl Recoverable for Instances {
 
     fn receive(
         &self,
-        backups: &Draft,
+        backups: &CatalogDraft,
         id: &str,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
     ) -> Result<Option<String>, CatalogError> {
         let manual = |snapshot| Snapshot {
             automated: false,
@@ -140,8 +143,8 @@ impl Recoverable for Instances {
         Ok(snapshot.and_then(|snapshot| catalog.add(&id.replace("rds:", ""), &snapshot)))
     }
 
-    fn fork(&self, catalog: &mut Draft, _: UnixMillis) -> Result<(), CatalogError> {
-        for Stored { id, mut record, .. } in catalog.list::<InstanceBackup>()? {
+    fn fork(&self, catalog: &mut CatalogDraft, _: UnixMillis) -> Result<(), CatalogError> {
+        for StoredRecord { id, mut record, .. } in catalog.list::<InstanceBackup>()? {
             let _was_open = end_chain(&mut record.chains, FORKED);
             record.restart_archiver();
             record.drop_checksums(&id);
@@ -157,16 +160,16 @@ impl Recoverable for Instances {
         {
             let mut cluster = stored.record.clone();
             crate::global::leave(&mut cluster);
-            catalog.apply(crate::clusters::records::change(stored, &cluster));
+            catalog.apply(crate::clusters::transitions::change(stored, &cluster));
         }
         // Forget cross-region replicas: one may have more data than its restored source, and must not be rebuilt from it.
-        catalog.discard_if(|_: &Follower| true)
+        catalog.discard_if(|_: &CrossRegionFollower| true)
     }
 
     fn lose(
         &self,
-        catalog: &mut Draft,
-        backup: &Archived,
+        catalog: &mut CatalogDraft,
+        backup: &ArchivedBackup,
         missing: &BTreeSet<String>,
         _: UnixMillis,
     ) -> Result<Option<String>, CatalogError> {
@@ -184,8 +187,8 @@ impl Recoverable for Instances {
 
     fn mend(
         &self,
-        catalog: &mut Draft,
-        backup: &Archived,
+        catalog: &mut CatalogDraft,
+        backup: &ArchivedBackup,
         damage: &BackupDamage,
     ) -> Result<DamageRemedy, CatalogError> {
         let snapshot = catalog.read::<Snapshot>(&backup.id)?;
@@ -226,31 +229,31 @@ impl Recoverable for Instances {
 
     fn restore(
         &self,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
         now: UnixMillis,
     ) -> Result<Vec<RecoveryPlan>, CatalogError> {
-        catalog.change_all(Deployment::abandon)?;
+        catalog.change_all(BlueGreenDeployment::abandon)?;
         let mut fates = Vec::new();
         for mut stored in catalog.list::<Instance>()? {
             // Keep each instance in its old zone: placed all at once, they would all pick the same emptiest node.
             if let Some(zone) = stored.record.topology.primary_zone() {
                 stored.record.settings.zone = Some(zone);
             }
-            fates.extend(renew(catalog, &stored, now)?);
+            fates.extend(recreate_from_backup(catalog, &stored, now)?);
         }
         Ok(fates)
     }
 
     fn survive(
         &self,
-        catalog: &mut Draft,
+        catalog: &mut CatalogDraft,
         zone: &ZoneName,
         now: UnixMillis,
     ) -> Result<Vec<RecoveryPlan>, CatalogError> {
-        catalog.change_all(|deployment: &mut Deployment| {
+        catalog.change_all(|deployment: &mut BlueGreenDeployment| {
             // Keep a blue/green deployment whose green side was opening to clients. The lost zones may have completed that
             // switchover, and the green side may have taken writes.
-            if deployment.stage != Stage::Opening {
+            if deployment.stage != BlueGreenStage::Opening {
                 deployment.abandon();
             }
         })?;
@@ -262,7 +265,7 @@ impl Recoverable for Instances {
             let mut record = stored.record.clone();
             let Some(is_complete) = keep_zone(&mut record.topology, zone, now) else {
                 set_back.push(&stored.id);
-                fates.extend(renew(catalog, stored, now)?);
+                fates.extend(recreate_from_backup(catalog, stored, now)?);
                 continue;
             };
             let source = if record
@@ -270,7 +273,7 @@ impl Recoverable for Instances {
                 .as_ref()
                 .is_some_and(|id| set_back.contains(&id))
             {
-                record.order = Some(Order::Promote);
+                record.order = Some(InstanceOperation::Promote);
                 "its copy, which is promoted: it may have more than its source"
             } else if is_complete {
                 "its copy: nothing is lost"
@@ -284,11 +287,13 @@ impl Recoverable for Instances {
         Ok(fates)
     }
 
-    fn progress(&self, catalog: &Draft, id: &str) -> Result<RestoreProgress, CatalogError> {
+    fn progress(&self, catalog: &CatalogDraft, id: &str) -> Result<RestoreProgress, CatalogError> {
         let Some(instance) = catalog.read::<Instance>(id)? else {
             return Ok(RestoreProgress::Failed(None));
         };
-        let is_far = catalog.read::<Following>(&instance.resource_id)?.is_some();
+        let is_far = catalog
+            .read::<CrossRegionSource>(&instance.resource_id)?
+            .is_some();
         let source = instance
             .source
             .as_ref()
@@ -296,7 +301,7 @@ impl Recoverable for Instances {
             .map(|source| self.progress(catalog, source));
         let settings = &instance.settings;
         Ok(match (instance.status, source.transpose()?) {
-            (Status::Failed | Status::IncompatibleParameters, _) => {
+            (InstanceStatus::Failed | InstanceStatus::IncompatibleParameters, _) => {
                 RestoreProgress::Failed(instance.status_detail)
             }
             (_, Some(RestoreProgress::Failed(_))) => {
@@ -306,17 +311,21 @@ impl Recoverable for Instances {
                 "{} {}",
                 settings.engine, settings.engine_version
             )),
-            (Status::Creating, source) if source == Some(RestoreProgress::Later) || is_far => {
+            (InstanceStatus::Creating, source)
+                if source == Some(RestoreProgress::Later) || is_far =>
+            {
                 RestoreProgress::Later
             }
-            (Status::Creating, _) => RestoreProgress::UnderWay,
+            (InstanceStatus::Creating, _) => RestoreProgress::UnderWay,
             _ => RestoreProgress::Back,
         })
     }
 }
 
 /// A snapshot that users can restore, with its object and its point in time.
-fn usable(stored: &Stored<Snapshot>) -> Option<(&Stored<Snapshot>, &SnapshotObject, UnixMillis)> {
+fn usable(
+    stored: &StoredRecord<Snapshot>,
+) -> Option<(&StoredRecord<Snapshot>, &SnapshotObject, UnixMillis)> {
     let snapshot = &stored.record;
     let is_usable = snapshot.status == SnapshotStatus::Available && snapshot.replica.is_none();
     let object = snapshot.object.as_ref().filter(|_| is_usable)?;
@@ -327,9 +336,9 @@ fn usable(stored: &Stored<Snapshot>) -> Option<(&Stored<Snapshot>, &SnapshotObje
     ))
 }
 
-fn objects_of(object: &SnapshotObject) -> Objects {
+fn objects_of(object: &SnapshotObject) -> BackupObjects {
     let name = |is_manifest| (object.is_manifest() == is_manifest).then(|| object.name.clone());
-    Objects {
+    BackupObjects {
         names: Vec::from_iter(name(false)),
         manifest: name(true),
     }
@@ -337,7 +346,7 @@ fn objects_of(object: &SnapshotObject) -> Objects {
 
 /// Reduces an instance to its copy in the surviving `zone`, and makes that the primary. Returns whether it has every commit; none
 /// if the zone has no copy.
-fn keep_zone(topology: &mut Topology, zone: &ZoneName, now: UnixMillis) -> Option<bool> {
+fn keep_zone(topology: &mut InstanceTopology, zone: &ZoneName, now: UnixMillis) -> Option<bool> {
     let primary = topology.primary.clone()?;
     let mut is_complete = primary.zone() == *zone;
     if !is_complete {
@@ -363,10 +372,10 @@ fn keep_zone(topology: &mut Topology, zone: &ZoneName, now: UnixMillis) -> Optio
 /// Chooses the restore of a DB instance that loses the least data, from its snapshots and archived log. Returns it with its point
 /// in time.
 fn latest(
-    catalog: &Draft,
+    catalog: &CatalogDraft,
     resource_id: &str,
     now: UnixMillis,
-) -> Result<Option<(UnixMillis, Restore)>, CatalogError> {
+) -> Result<Option<(UnixMillis, InstanceRestore)>, CatalogError> {
     let mut snapshots = catalog.list::<Snapshot>()?;
     snapshots.retain(|snapshot| snapshot.record.instance_resource_id == resource_id);
     let log: InstanceBackup = catalog.read(resource_id)?.unwrap_or_default();
@@ -381,7 +390,7 @@ fn latest(
             let object = object.clone();
             (
                 at,
-                Restore {
+                InstanceRestore {
                     snapshot,
                     object,
                     log: None,
@@ -393,9 +402,9 @@ fn latest(
 }
 
 /// Schedules an instance to be recreated from its latest backup. None for one that was being deleted.
-fn renew(
-    catalog: &mut Draft,
-    stored: &Stored<Instance>,
+fn recreate_from_backup(
+    catalog: &mut CatalogDraft,
+    stored: &StoredRecord<Instance>,
     now: UnixMillis,
 ) -> Result<Option<RecoveryPlan>, CatalogError> {
     let old = stored.record.clone();
@@ -409,7 +418,7 @@ fn renew(
         ..Instance::new(old.resource_id, old.created_at, old.settings, old.endpoint)
     };
     record.topology.last_incarnation = old.topology.last_incarnation;
-    if old.desired == Desired::Deleted {
+    if old.desired == DesiredState::Deleted {
         (record.desired, record.status) = (old.desired, old.status);
         return replace(catalog, stored, &record).map(|()| None);
     }
@@ -449,7 +458,7 @@ fn renew(
             fate.source += " and its log";
             fate.objects
                 .names
-                .extend(log.runs.iter().flat_map(LogRun::names));
+                .extend(log.runs.iter().flat_map(LogFileSeries::names));
         }
         record.restore = Some(restore);
     }
@@ -458,8 +467,8 @@ fn renew(
 
 /// Writes an instance, and closes its endpoint unless the same primary serves.
 pub(crate) fn replace(
-    catalog: &mut Draft,
-    old: &Stored<Instance>,
+    catalog: &mut CatalogDraft,
+    old: &StoredRecord<Instance>,
     new: &Instance,
 ) -> Result<(), CatalogError> {
     let txn = Txn::new().put(&old.id, new);

@@ -6,9 +6,9 @@ use quorate_wire::holder;
 use crate::clusters::model::{
     ClusterMember, ClusterSettings, PendingClusterChanges, PendingMemberChanges,
 };
-use crate::model::{PendingChanges, Recorded, Settings};
+use crate::model::{InstanceSettings, PendingChanges, StoredOptions};
 
-holder!(Settings as it {
+holder!(InstanceSettings as it {
     "AllocatedStorage" => it.allocated_storage_gib,
     "AutoMinorVersionUpgrade" => it.auto_minor_version_upgrade,
     "BackupRetentionPeriod" => it.backup_retention_days,
@@ -79,7 +79,7 @@ holder!(PendingMemberChanges as it {
     "DBInstanceClass" => it.class,
 });
 
-holder!(Recorded as it {
+holder!(StoredOptions as it {
     "CACertificateIdentifier" => it.certificate,
     "DatabaseInsightsMode" => it.insights_mode,
     "EnableCloudwatchLogsExports" => it.log_exports,

@@ -4,13 +4,13 @@ use quorate_base::UnixMillis;
 use quorate_control::{Catalog, Txn};
 
 use crate::clusters::fixture::node;
-use crate::controller::World;
+use crate::controller::ControllerInputs;
 use crate::fixture::{host, make_available, poll_catalog};
-use crate::model::{Instance, Settings, StorageState, resource_id};
+use crate::model::{Instance, InstanceSettings, StorageState, resource_id};
 
 /// An available Single-AZ instance of PostgreSQL 15.18, with 20 GiB.
 pub(crate) fn available_instance() -> Instance {
-    let settings = Settings {
+    let settings = InstanceSettings {
         engine: String::from("postgres"),
         engine_version: String::from("15.18"),
         class: String::from("db.t3.micro"),
@@ -23,7 +23,7 @@ pub(crate) fn available_instance() -> Instance {
         backup_window: String::from("04:00-04:30"),
         maintenance_window: String::from("sun:05:00-sun:05:30"),
         auto_minor_version_upgrade: true,
-        ..Settings::default()
+        ..InstanceSettings::default()
     };
     let mut instance = Instance {
         storage: StorageState::of_new(),
@@ -65,7 +65,7 @@ impl TestRegion {
     }
 
     /// The controller's snapshot, before any node has reported.
-    pub(crate) fn poll(&self) -> World {
+    pub(crate) fn poll(&self) -> ControllerInputs {
         poll_catalog(&self.catalog, Vec::new())
     }
 }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::{Request, Response, StatusCode, header::HOST};
-use quorate_base::{AccountId, Boxed, RegionName};
+use quorate_base::{AccountId, BoxedFuture, RegionName};
 use quorate_wire::client::{from_xml, text};
 use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::Call;
+use quorate_wire::service::VerifiedCall;
 use quorate_wire::sigv4::session_token;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -16,7 +16,7 @@ use crate::protocol::encode;
 
 /// The identity under which background work calls AWS APIs after the original call has returned. It holds no secret key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Actor {
+pub struct CallerIdentity {
     /// The id of the access key under which the background work calls APIs.
     pub access_key: String,
     /// The session token, if the access key is a temporary one.
@@ -38,11 +38,11 @@ pub struct Actor {
     pub sets_system_tags: bool,
 }
 
-impl Actor {
+impl CallerIdentity {
     /// The actor for work that `service` does on behalf of this call's caller.
     #[must_use]
-    pub fn of(call: &Call, service: &str) -> Actor {
-        Actor {
+    pub fn of(call: &VerifiedCall, service: &str) -> CallerIdentity {
+        CallerIdentity {
             access_key: call.access_key.clone(),
             token: session_token(&call.target, &call.headers),
             role: None,
@@ -59,39 +59,39 @@ impl Actor {
     }
 
     /// The actor for a service that assumes `role`, for work that its caller was already authorized for.
-    pub fn of_role(role: &str, service: &str, source: String) -> Actor {
-        Actor {
+    pub fn of_role(role: &str, service: &str, source: String) -> CallerIdentity {
+        CallerIdentity {
             access_key: service.to_owned(),
             role: Some(role.to_owned()),
             is_role_only: true,
             source,
             via: Some(service.to_owned()),
-            ..Actor::default()
+            ..CallerIdentity::default()
         }
     }
 
     /// The actor for a service that sets its own tags, which takes no permission.
     #[must_use]
-    pub fn setting_system_tags(access_key: &str) -> Actor {
-        Actor {
+    pub fn setting_system_tags(access_key: &str) -> CallerIdentity {
+        CallerIdentity {
             sets_system_tags: true,
-            ..Actor::authorized(access_key)
+            ..CallerIdentity::authorized(access_key)
         }
     }
 
     /// The actor for work that was authorized beforehand. The key only selects its own tables in test mode.
     #[must_use]
-    pub fn authorized(access_key: &str) -> Actor {
-        Actor {
+    pub fn authorized(access_key: &str) -> CallerIdentity {
+        CallerIdentity {
             access_key: access_key.to_owned(),
-            ..Actor::default()
+            ..CallerIdentity::default()
         }
     }
 }
 
 /// Whether a call goes to Quorate or to the forwarded endpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Route {
+pub enum CallDestination {
     /// The call goes wherever a client's call would go: to Quorate or to the external endpoint.
     Public,
     /// The call goes to Quorate's own service.
@@ -101,18 +101,18 @@ pub enum Route {
 }
 
 /// Sends calls to a gateway's own services, or to the external endpoints that it forwards to.
-pub trait Endpoints: Send + Sync {
+pub trait ApiTransport: Send + Sync {
     /// Whether another endpoint is set for this signing name.
     fn forwards(&self, service: &str) -> bool;
 
     /// Authorizes and makes one call.
     fn send<'a>(
         &'a self,
-        actor: &'a Actor,
-        route: Route,
+        actor: &'a CallerIdentity,
+        route: CallDestination,
         service: &'a str,
-        call: Call,
-    ) -> Boxed<'a, Result<Response<Bytes>, FrontDoorError>>;
+        call: VerifiedCall,
+    ) -> BoxedFuture<'a, Result<Response<Bytes>, FrontDoorError>>;
 }
 
 /// An error response from an AWS API call.
@@ -189,17 +189,17 @@ fn tree(body: &[u8]) -> Value {
 #[derive(Clone)]
 #[allow(missing_docs, reason = "the fields have their types' names")]
 pub struct Client {
-    pub endpoints: Arc<dyn Endpoints>,
+    pub endpoints: Arc<dyn ApiTransport>,
     pub region: RegionName,
     pub account: AccountId,
-    pub actor: Actor,
-    pub route: Route,
+    pub actor: CallerIdentity,
+    pub route: CallDestination,
 }
 
 impl Client {
     /// A client for the same APIs that calls them under another identity.
     #[must_use]
-    pub fn acting_as(&self, actor: Actor) -> Client {
+    pub fn acting_as(&self, actor: CallerIdentity) -> Client {
         Client {
             actor,
             ..self.clone()
@@ -208,7 +208,7 @@ impl Client {
 
     /// A client with the same identity, whose calls go to Quorate or to the external endpoint as `route` says.
     #[must_use]
-    pub fn routed(&self, route: Route) -> Client {
+    pub fn routed(&self, route: CallDestination) -> Client {
         Client {
             route,
             ..self.clone()
@@ -249,7 +249,7 @@ impl Client {
                 .as_ref()
                 .and_then(|host| Some((HOST, host.parse().ok()?))),
         );
-        let call = Call {
+        let call = VerifiedCall {
             region: self.region.clone(),
             account: self.account.clone(),
             access_key: self.actor.access_key.clone(),

@@ -18,7 +18,7 @@ const TAKEN_AFTER: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_millis(250);
 
 /// One kind of long background job, which one of a region's gateways runs under a lease.
-pub trait Jobs: Send + Sync + 'static {
+pub trait LeasedJobs: Send + Sync + 'static {
     /// The name of the jobs' lease.
     const NAME: &'static str;
     /// The key that identifies a job. A job whose key changes is started again.
@@ -31,21 +31,21 @@ pub trait Jobs: Send + Sync + 'static {
     fn run(&self, key: &Self::Key) -> impl Future<Output = Result<(), CatalogError>> + Send;
 }
 
-/// The lease that gives one gateway a kind of job. Id in the catalog: [`Jobs::NAME`]. It exists only while there are jobs, and
+/// The lease that gives one gateway a kind of job. Id in the catalog: [`LeasedJobs::NAME`]. It exists only while there are jobs, and
 /// each renewal writes it.
 #[derive(Clone, Serialize, Deserialize)]
-struct Lease {
+struct JobLease {
     holder: String,
 }
 
-impl Record for Lease {
+impl Record for JobLease {
     const TABLE: &'static str = "region/job-lease";
     const VERSION: u32 = 1;
 }
 
 /// Runs the wanted jobs whenever this gateway holds their lease.
-pub async fn run_jobs<J: Jobs>(catalog: Catalog, jobs: Arc<J>) {
-    let own = Lease {
+pub async fn run_jobs<J: LeasedJobs>(catalog: Catalog, jobs: Arc<J>) {
+    let own = JobLease {
         holder: crate::new_uuid(),
     };
     loop {
@@ -56,21 +56,21 @@ pub async fn run_jobs<J: Jobs>(catalog: Catalog, jobs: Arc<J>) {
     }
 }
 
-async fn one_term<J: Jobs>(
+async fn one_term<J: LeasedJobs>(
     catalog: &Catalog,
     jobs: &Arc<J>,
-    own: &Lease,
+    own: &JobLease,
 ) -> Result<(), CatalogError> {
     let view = catalog.view();
     let mut changes = view.subscribe();
     while jobs.wanted(view)?.is_empty() {
         changes.changed().await.expect("the view is borrowed");
     }
-    let txn = match view.read::<Lease>(J::NAME)? {
+    let txn = match view.read::<JobLease>(J::NAME)? {
         None => Txn::new().insert(J::NAME, own),
         Some(held) => {
             let changed = async {
-                while view.revision_of::<Lease>(J::NAME) == Some(held.revision) {
+                while view.revision_of::<JobLease>(J::NAME) == Some(held.revision) {
                     changes.changed().await.expect("the view is borrowed");
                 }
             };
@@ -90,7 +90,7 @@ async fn one_term<J: Jobs>(
         idle = supervise(view, jobs) => idle?,
     }
     if let Some(held) = view
-        .read::<Lease>(J::NAME)?
+        .read::<JobLease>(J::NAME)?
         .filter(|held| held.record.holder == own.holder)
     {
         catalog.commit(Txn::new().remove(&held)).await?;
@@ -102,7 +102,7 @@ async fn one_term<J: Jobs>(
 async fn renew(
     catalog: &Catalog,
     name: &str,
-    own: &Lease,
+    own: &JobLease,
     mut renewed: Instant,
 ) -> Result<(), CatalogError> {
     loop {
@@ -110,7 +110,7 @@ async fn renew(
             sleep(RENEW_EVERY).await;
             let began = Instant::now();
             let stored = catalog
-                .update(name, |lease: &mut Lease| lease.holder == own.holder)
+                .update(name, |lease: &mut JobLease| lease.holder == own.holder)
                 .await?;
             Ok::<_, CatalogError>((stored.record.holder == own.holder).then_some(began))
         };
@@ -123,7 +123,7 @@ async fn renew(
 }
 
 /// Runs the wanted jobs, and returns when there are none.
-async fn supervise<J: Jobs>(view: &View, jobs: &Arc<J>) -> Result<(), CatalogError> {
+async fn supervise<J: LeasedJobs>(view: &View, jobs: &Arc<J>) -> Result<(), CatalogError> {
     let mut changes = view.subscribe();
     let mut tasks = JoinSet::new();
     let mut running = BTreeMap::<J::Key, AbortHandle>::new();
@@ -148,7 +148,7 @@ async fn supervise<J: Jobs>(view: &View, jobs: &Arc<J>) -> Result<(), CatalogErr
     }
 }
 
-async fn repeat<J: Jobs>(jobs: Arc<J>, key: J::Key) {
+async fn repeat<J: LeasedJobs>(jobs: Arc<J>, key: J::Key) {
     loop {
         if let Err(error) = jobs.run(&key).await {
             tracing::info!(jobs = J::NAME, %error, "a job starts again");

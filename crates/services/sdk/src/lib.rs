@@ -6,8 +6,8 @@ mod client;
 mod jobs;
 mod protocol;
 
-pub use client::{Actor, ApiError, Client, Endpoints, Route};
-pub use jobs::{Jobs, run_jobs};
+pub use client::{ApiError, ApiTransport, CallDestination, CallerIdentity, Client};
+pub use jobs::{LeasedJobs, run_jobs};
 pub use protocol::{LAMBDA_ROUTES, encode_segment};
 
 pub use quorate_base::new_uuid;

@@ -5,7 +5,7 @@ use http::header::CONTENT_TYPE;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
-enum Protocol {
+enum ApiProtocol {
     /// The Query protocol, with the API's version.
     Query(&'static str),
     /// The JSON protocol, with its version and the prefix of `x-amz-target`.
@@ -14,24 +14,24 @@ enum Protocol {
 
 /// The supported APIs: botocore's name, the signing name and the protocol.
 #[rustfmt::skip]
-const APIS: &[(&str, &str, Protocol)] = &[
-    ("application-autoscaling", "application-autoscaling", Protocol::Json("1.1", "AnyScaleFrontendService")),
-    ("cloudformation", "cloudformation", Protocol::Query("2010-05-15")),
-    ("cloudwatch", "monitoring", Protocol::Query("2010-08-01")),
-    ("dynamodb", "dynamodb", Protocol::Json("1.0", "DynamoDB_20120810")),
-    ("dynamodbstreams", "dynamodb", Protocol::Json("1.0", "DynamoDBStreams_20120810")),
-    ("elasticache", "elasticache", Protocol::Query("2015-02-02")),
-    ("firehose", "firehose", Protocol::Json("1.1", "Firehose_20150804")),
-    ("iam", "iam", Protocol::Query("2010-05-08")),
-    ("kinesis", "kinesis", Protocol::Json("1.1", "Kinesis_20131202")),
-    ("kms", "kms", Protocol::Json("1.1", "TrentService")),
-    ("logs", "logs", Protocol::Json("1.1", "Logs_20140328")),
-    ("rds", "rds", Protocol::Query("2014-10-31")),
-    ("resourcegroupstaggingapi", "tagging", Protocol::Json("1.1", "ResourceGroupsTaggingAPI_20170126")),
-    ("secretsmanager", "secretsmanager", Protocol::Json("1.1", "secretsmanager")),
-    ("sns", "sns", Protocol::Query("2010-03-31")),
-    ("sqs", "sqs", Protocol::Json("1.0", "AmazonSQS")),
-    ("ssm", "ssm", Protocol::Json("1.1", "AmazonSSM")),
+const APIS: &[(&str, &str, ApiProtocol)] = &[
+    ("application-autoscaling", "application-autoscaling", ApiProtocol::Json("1.1", "AnyScaleFrontendService")),
+    ("cloudformation", "cloudformation", ApiProtocol::Query("2010-05-15")),
+    ("cloudwatch", "monitoring", ApiProtocol::Query("2010-08-01")),
+    ("dynamodb", "dynamodb", ApiProtocol::Json("1.0", "DynamoDB_20120810")),
+    ("dynamodbstreams", "dynamodb", ApiProtocol::Json("1.0", "DynamoDBStreams_20120810")),
+    ("elasticache", "elasticache", ApiProtocol::Query("2015-02-02")),
+    ("firehose", "firehose", ApiProtocol::Json("1.1", "Firehose_20150804")),
+    ("iam", "iam", ApiProtocol::Query("2010-05-08")),
+    ("kinesis", "kinesis", ApiProtocol::Json("1.1", "Kinesis_20131202")),
+    ("kms", "kms", ApiProtocol::Json("1.1", "TrentService")),
+    ("logs", "logs", ApiProtocol::Json("1.1", "Logs_20140328")),
+    ("rds", "rds", ApiProtocol::Query("2014-10-31")),
+    ("resourcegroupstaggingapi", "tagging", ApiProtocol::Json("1.1", "ResourceGroupsTaggingAPI_20170126")),
+    ("secretsmanager", "secretsmanager", ApiProtocol::Json("1.1", "secretsmanager")),
+    ("sns", "sns", ApiProtocol::Query("2010-03-31")),
+    ("sqs", "sqs", ApiProtocol::Json("1.0", "AmazonSQS")),
+    ("ssm", "ssm", ApiProtocol::Json("1.1", "AmazonSSM")),
 ];
 
 /// Lambda's REST routes: operation, HTTP method, path, and the parameter that ends the path.
@@ -92,11 +92,11 @@ pub(crate) fn encode(
         .find(|row| row.0 == api)
         .expect("callers name only listed APIs");
     let request = match protocol {
-        Protocol::Json(version, target) => Request::post("/")
+        ApiProtocol::Json(version, target) => Request::post("/")
             .header(CONTENT_TYPE, format!("application/x-amz-json-{version}"))
             .header("x-amz-target", format!("{target}.{operation}"))
             .body(input.to_string()),
-        Protocol::Query(version) => {
+        ApiProtocol::Query(version) => {
             let mut form = form_urlencoded::Serializer::new(String::new());
             form.extend_pairs([("Action", operation), ("Version", version)]);
             flatten(&mut form, "", input);

@@ -3,20 +3,20 @@
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Controller, Plan, Roster, Txn, View};
-use quorate_kms::Lock;
+use quorate_control::{CatalogError, Controller, NodeRoster, PlannedChange, Txn, View};
+use quorate_kms::UnusableKeyRecord;
 
-use crate::api::OwnSecret;
-use crate::databases::Databases;
-use crate::managed::{Secret, name_of};
+use crate::api::UserSecret;
+use crate::databases::DatabaseLookup;
+use crate::managed::{MasterUserSecret, name_of};
 
 const POLL_EVERY: Duration = Duration::from_secs(60);
 
 /// The controller of one region's secrets.
-pub struct SecretsController(pub &'static dyn Databases);
+pub struct SecretsController(pub &'static dyn DatabaseLookup);
 
 impl Controller for SecretsController {
-    fn plans(&mut self, view: &View, _: Roster) -> Result<Vec<Plan>, CatalogError> {
+    fn plans(&mut self, view: &View, _: NodeRoster) -> Result<Vec<PlannedChange>, CatalogError> {
         self.due(view, UnixMillis::now())
     }
 
@@ -30,21 +30,21 @@ impl SecretsController {
     ///
     /// # Errors
     /// When the catalog's records cannot be read.
-    pub fn due(&self, view: &View, now: UnixMillis) -> Result<Vec<Plan>, CatalogError> {
+    pub fn due(&self, view: &View, now: UnixMillis) -> Result<Vec<PlannedChange>, CatalogError> {
         let deleted =
-            view.select(|secret: &OwnSecret| secret.goes_at.is_some_and(|at| at <= now))?;
-        let mut plans = Vec::from_iter(deleted.iter().map(|stored| Plan {
+            view.select(|secret: &UserSecret| secret.goes_at.is_some_and(|at| at <= now))?;
+        let mut plans = Vec::from_iter(deleted.iter().map(|stored| PlannedChange {
             txn: Txn::new().remove(stored),
             what: format!("secret {}: its recovery window is over", stored.id),
         }));
-        for secret in view.list::<Secret>()? {
+        for secret in view.list::<MasterUserSecret>()? {
             let kept_ms = now.millis_since(secret.record.changed_at);
             if secret
                 .record
                 .schedule
                 .interval_ms()
                 .is_some_and(|interval| kept_ms >= interval)
-                && Lock::of(view, secret.record.key.as_deref())?.is_none()
+                && UnusableKeyRecord::of(view, secret.record.key.as_deref())?.is_none()
                 && self
                     .0
                     .find(view, &secret.id)?
@@ -54,7 +54,7 @@ impl SecretsController {
                 let order = self
                     .0
                     .set_password(view, &secret.id, &rotated.current.password)?;
-                plans.extend(order.map(|txn| Plan {
+                plans.extend(order.map(|txn| PlannedChange {
                     txn: txn.replace(&secret, &rotated),
                     what: format!("{}: scheduled password rotation", name_of(&secret.id)),
                 }));

@@ -4,7 +4,7 @@ use quorate_control::{CatalogError, Txn, View};
 use quorate_wire::frame::TagMap;
 
 /// The DB instance or cluster whose master password a managed secret holds.
-pub struct Database {
+pub struct OwningDatabase {
     /// The key of the secret's tag that holds the database's ARN. AWS's rotation functions look for it.
     pub arn_tag: &'static str,
     /// The last part of the database's ARN, as in `db:shop`.
@@ -18,9 +18,9 @@ pub struct Database {
 }
 
 /// RDS, as Secrets Manager sees it. Both methods take a secret's id, and give none if no database has that secret.
-pub trait Databases: Send + Sync {
+pub trait DatabaseLookup: Send + Sync {
     /// The secret's database.
-    fn find(&self, view: &View, secret: &str) -> Result<Option<Database>, CatalogError>;
+    fn find(&self, view: &View, secret: &str) -> Result<Option<OwningDatabase>, CatalogError>;
 
     /// A transaction that orders the database to take a password.
     fn set_password(

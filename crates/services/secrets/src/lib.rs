@@ -1,6 +1,6 @@
 //! Secrets Manager: users' secrets, and the master passwords that RDS keeps.
 //!
-//! Owns the secrets' records. Must not know instances or clusters: it reaches them through [`Databases`].
+//! Owns the secrets' records. Must not know instances or clusters: it reaches them through [`DatabaseLookup`].
 
 mod api;
 mod controller;
@@ -10,5 +10,5 @@ mod schedule;
 
 pub use api::{SecretsService, tables};
 pub use controller::SecretsController;
-pub use databases::{Database, Databases};
-pub use managed::{Secret, arn, new_id};
+pub use databases::{DatabaseLookup, OwningDatabase};
+pub use managed::{MasterUserSecret, arn, new_id};

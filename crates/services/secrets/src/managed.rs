@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::UnixMillis;
 use quorate_control::Record;
 
-use crate::schedule::Schedule;
+use crate::schedule::RotationSchedule;
 
 /// The characters of generated passwords. As at AWS, none needs quoting in shells or URLs.
 const LETTERS: &[u8] = b"ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz23456789-_.~";
@@ -20,7 +20,7 @@ const SUFFIX_CHARS: usize = 6;
 
 /// A database's master user and password. Id in the catalog: as its ARN ends, `rds!db-…-AbCdEf`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Secret {
+pub struct MasterUserSecret {
     /// When the secret was created.
     pub created_at: UnixMillis,
     /// When the secret's password was last changed.
@@ -35,7 +35,7 @@ pub struct Secret {
     pub previous: Option<SecretVersion>,
     /// The secret's rotation schedule: the API's `RotationRules`.
     #[serde(default)]
-    pub schedule: Schedule,
+    pub schedule: RotationSchedule,
     /// The secret's own tags; none until a user changes them. Until then it has its database's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) tags: Option<TagMap>,
@@ -65,27 +65,27 @@ impl SecretVersion {
     }
 }
 
-impl Secret {
+impl MasterUserSecret {
     /// A secret with a random password.
     #[must_use]
-    pub fn new(username: &str, key: Option<String>) -> Secret {
+    pub fn new(username: &str, key: Option<String>) -> MasterUserSecret {
         let now = UnixMillis::now();
-        Secret {
+        MasterUserSecret {
             created_at: now,
             changed_at: now,
             key,
             username: username.to_owned(),
             current: SecretVersion::random(),
             previous: None,
-            schedule: Schedule::default(),
+            schedule: RotationSchedule::default(),
             tags: None,
         }
     }
 
     /// The secret with another password.
     #[must_use]
-    pub fn rotated(&self) -> Secret {
-        Secret {
+    pub fn rotated(&self) -> MasterUserSecret {
+        MasterUserSecret {
             changed_at: UnixMillis::now(),
             current: SecretVersion::random(),
             previous: Some(self.current.clone()),
@@ -94,7 +94,7 @@ impl Secret {
     }
 }
 
-impl Record for Secret {
+impl Record for MasterUserSecret {
     const TABLE: &'static str = "rds/secret";
     const VERSION: u32 = 1;
 }

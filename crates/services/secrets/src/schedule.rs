@@ -12,22 +12,22 @@ const DAY_MS: u64 = 24 * HOUR_MS;
 
 /// A secret's rotation rules, as requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Schedule {
+pub enum RotationSchedule {
     /// `AutomaticallyAfterDays`.
     Days(u64),
     /// `ScheduleExpression`: `rate(10 days)`.
     Rate(String),
 }
 
-impl Default for Schedule {
-    fn default() -> Schedule {
-        Schedule::Days(DAYS_DEFAULT)
+impl Default for RotationSchedule {
+    fn default() -> RotationSchedule {
+        RotationSchedule::Days(DAYS_DEFAULT)
     }
 }
 
-impl Schedule {
+impl RotationSchedule {
     /// Reads the rules of a request; none where it has none.
-    pub(crate) fn read(rules: Option<&Value>) -> Result<Option<Schedule>, &'static str> {
+    pub(crate) fn read(rules: Option<&Value>) -> Result<Option<RotationSchedule>, &'static str> {
         let Some(rules) = rules.filter(|rules| !rules.is_null()) else {
             return Ok(None);
         };
@@ -38,8 +38,8 @@ impl Schedule {
                     "You can't specify both AutomaticallyAfterDays and ScheduleExpression.",
                 );
             }
-            (Some(rate), None) => Schedule::Rate(rate.to_owned()),
-            (None, Some(days)) => Schedule::Days(days),
+            (Some(rate), None) => RotationSchedule::Rate(rate.to_owned()),
+            (None, Some(days)) => RotationSchedule::Days(days),
             (None, None) if days.is_null() => return Ok(None),
             (None, None) => return Err("AutomaticallyAfterDays must be a number."),
         };
@@ -56,8 +56,8 @@ impl Schedule {
     pub(crate) fn interval_ms(&self) -> Option<u64> {
         let of_days = |days: u64| (1..=DAYS_MAX).contains(&days).then(|| days * DAY_MS);
         let rate = match self {
-            Schedule::Days(days) => return of_days(*days),
-            Schedule::Rate(rate) => rate.strip_prefix("rate(")?.strip_suffix(')')?,
+            RotationSchedule::Days(days) => return of_days(*days),
+            RotationSchedule::Rate(rate) => rate.strip_prefix("rate(")?.strip_suffix(')')?,
         };
         let (number, unit) = rate.trim().split_once(' ')?;
         let number = number.parse().ok()?;
@@ -73,8 +73,8 @@ impl Schedule {
     /// The `RotationRules` field of responses.
     pub(crate) fn shape(&self) -> Value {
         match self {
-            Schedule::Days(days) => json!({ "AutomaticallyAfterDays": days }),
-            Schedule::Rate(rate) => json!({ "ScheduleExpression": rate }),
+            RotationSchedule::Days(days) => json!({ "AutomaticallyAfterDays": days }),
+            RotationSchedule::Rate(rate) => json!({ "ScheduleExpression": rate }),
         }
     }
 }
@@ -85,7 +85,7 @@ mod tests {
 
     #[test]
     fn rules_are_days_or_a_rate() {
-        let read = |rules: Value| Schedule::read(Some(&rules));
+        let read = |rules: Value| RotationSchedule::read(Some(&rules));
         for (rules, hours) in [
             (json!({ "AutomaticallyAfterDays": 30 }), 720),
             (json!({ "ScheduleExpression": "rate(15 days)" }), 360),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_sdk::{ApiError, Client, Route};
+use quorate_sdk::{ApiError, CallDestination, Client};
 use quorate_wire::client::{at, text, texts};
 use quorate_wire::frame::TagMap;
 use serde_json::{Value, json};
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 const PAGES_MAX: usize = 1_000;
 pub(crate) const API: &str = "resourcegroupstaggingapi";
 
-pub(crate) struct Source {
+pub(crate) struct TaggableService {
     pub(crate) service: &'static str,
     /// The service's listing operations, each with the path of the ARNs in its response.
     lists: &'static [(&'static str, &'static str)],
@@ -28,7 +28,7 @@ pub(crate) struct Source {
 }
 
 #[rustfmt::skip]
-const RDS: Source = Source {
+const RDS: TaggableService = TaggableService {
     service: "rds",
     lists: &[
         ("DescribeDBInstances", "DBInstances.DBInstanceArn"),
@@ -52,7 +52,7 @@ const RDS: Source = Source {
     pair: ["Key", "Value"],
 };
 
-const SECRETS: Source = Source {
+const SECRETS: TaggableService = TaggableService {
     service: "secretsmanager",
     lists: &[("ListSecrets", "SecretList.ARN")],
     token: ["NextToken"; 2],
@@ -62,10 +62,10 @@ const SECRETS: Source = Source {
     ..RDS
 };
 
-pub(crate) const SOURCES: &[Source] = &[
+pub(crate) const SOURCES: &[TaggableService] = &[
     RDS,
     SECRETS,
-    Source {
+    TaggableService {
         service: "elasticache",
         lists: &[
             ("DescribeCacheClusters", "CacheClusters.ARN"),
@@ -78,7 +78,7 @@ pub(crate) const SOURCES: &[Source] = &[
         ],
         ..RDS
     },
-    Source {
+    TaggableService {
         service: "elasticache",
         lists: &[
             ("DescribeServerlessCaches", "ServerlessCaches.ARN"),
@@ -90,7 +90,7 @@ pub(crate) const SOURCES: &[Source] = &[
         token: ["NextToken"; 2],
         ..RDS
     },
-    Source {
+    TaggableService {
         service: "dynamodb",
         lists: &[("ListTables", "TableNames")],
         token: ["LastEvaluatedTableName", "ExclusiveStartTableName"],
@@ -98,14 +98,14 @@ pub(crate) const SOURCES: &[Source] = &[
         read: ["ListTagsOfResource", "Tags"],
         ..SECRETS
     },
-    Source {
+    TaggableService {
         service: "cloudwatch",
         lists: &[("DescribeAlarms", "MetricAlarms.AlarmArn")],
         parameter: "ResourceARN",
         read: ["ListTagsForResource", "Tags.member"],
         ..SECRETS
     },
-    Source {
+    TaggableService {
         service: "kms",
         lists: &[("ListKeys", "Keys.KeyArn")],
         token: ["NextMarker", "Marker"],
@@ -151,7 +151,7 @@ pub(crate) async fn forwarded(
     types: &[String],
 ) -> Result<BTreeMap<String, TagMap>, ApiError> {
     let all = pages(
-        &client.routed(Route::Forwarded),
+        &client.routed(CallDestination::Forwarded),
         API,
         "GetResources",
         json!({ "ResourceTypeFilters": types }),
@@ -164,7 +164,7 @@ pub(crate) async fn forwarded(
         .collect())
 }
 
-impl Source {
+impl TaggableService {
     pub(crate) async fn arns(&self, client: &Client) -> Result<Vec<String>, ApiError> {
         let mut all = Vec::new();
         for (operation, path) in self.lists {

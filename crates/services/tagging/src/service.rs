@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_sdk::{Actor, ApiError, Client, Route};
-use quorate_wire::access::{Need, keys};
+use quorate_sdk::{ApiError, CallDestination, CallerIdentity, Client};
+use quorate_wire::access::{RequiredPermission, condition_keys};
 use quorate_wire::client::{text, texts};
 use quorate_wire::frame::{
-    Api, Codes, Format, Output, Pager, Parsed, Refusal, Reply, TagChange, TagMap, require,
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, Pager, ParsedCall,
+    Reply, TagChange, TagMap, require,
 };
 use quorate_wire::model::Operations;
 use serde_json::{Value, json};
@@ -22,24 +23,30 @@ pub struct TaggingService(pub Vec<Client>);
 
 quorate_wire::into_service!(TaggingService);
 
-impl Api for TaggingService {
+impl FrameworkApi for TaggingService {
     const SIGNING_NAME: &'static str = "tagging";
-    const FORMAT: Format = Format::Json11;
-    const CODES: Codes = Codes::with_invalid("InvalidParameterException");
+    const FORMAT: ApiFormat = ApiFormat::Json11;
+    const CODES: ErrorCodeTable = ErrorCodeTable::with_invalid("InvalidParameterException");
     type Op = Op;
     type Input = Input;
 
-    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+    async fn permissions(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let Input { tags, tag_keys, .. } = &parsed.input;
-        let need = Need::new(format!("tag:{}", parsed.operation.name()), "*");
+        let need = RequiredPermission::new(format!("tag:{}", parsed.operation.name()), "*");
         Ok(vec![
             need.request_tags(TagChange::read(tags, tag_keys)?.added)
-                .key(keys::aws::TagKeys, tag_keys.items()),
+                .key(condition_keys::aws::TagKeys, tag_keys.items()),
         ])
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
-        let Parsed {
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
+        let ParsedCall {
             call,
             input,
             operation,
@@ -50,23 +57,23 @@ impl Api for TaggingService {
             .iter()
             .find(|client| client.region == call.region)
             .ok_or_else(|| {
-                Refusal::Invalid(format!("This gateway does not serve {}.", call.region))
+                ApiCallError::Invalid(format!("This gateway does not serve {}.", call.region))
             })?;
         if matches!(operation, Op::TagResources | Op::UntagResources) {
-            return change(client, Actor::of(call, "tag"), *operation, input)
+            return change(client, CallerIdentity::of(call, "tag"), *operation, input)
                 .await
-                .map(Output::Json);
+                .map(OperationOutput::Json);
         }
         let pager = Pager::new(
             input.resources_per_page.within(1..=100)?.unwrap_or(100),
             &input.pagination_token,
         )?;
         let client = client
-            .acting_as(Actor::authorized(&call.access_key))
-            .routed(Route::Own);
+            .acting_as(CallerIdentity::authorized(&call.access_key))
+            .routed(CallDestination::Own);
         let all = find(&client, input)
             .await
-            .map_err(|error| Refusal::Unavailable(error.to_string()))?;
+            .map_err(|error| ApiCallError::Unavailable(error.to_string()))?;
         let words = |all: BTreeSet<&String>| {
             pager.cut(all.into_iter().map(|word| (word.clone(), json!(word))))
         };
@@ -90,7 +97,7 @@ impl Api for TaggingService {
                 ),
             ),
         };
-        Ok(Output::Json(
+        Ok(OperationOutput::Json(
             json!({ name: items, "PaginationToken": token.unwrap_or_default() }),
         ))
     }
@@ -141,7 +148,7 @@ async fn find(client: &Client, input: &Input) -> Result<BTreeMap<String, TagMap>
     Ok(all)
 }
 
-async fn change(client: &Client, actor: Actor, operation: Op, input: &Input) -> Reply {
+async fn change(client: &Client, actor: CallerIdentity, operation: Op, input: &Input) -> Reply {
     let arns = input.resource_arn_list.required()?;
     require(arns.len() <= CHANGED_MAX, || {
         format!("ResourceARNList has at most {CHANGED_MAX} ARNs.")
@@ -162,7 +169,7 @@ async fn change(client: &Client, actor: Actor, operation: Op, input: &Input) -> 
             None => {
                 let members = json!({ "ResourceARNList": [arn], "Tags": added, "TagKeys": input.tag_keys.items() });
                 client
-                    .routed(Route::Forwarded)
+                    .routed(CallDestination::Forwarded)
                     .call(API, operation.name(), &members)
                     .await
             }

@@ -23,22 +23,22 @@ const DATE: &str = "Tue, 24 Nov 2026 12:00:00 GMT";
 /// A running mock S3 server. Dropping this stops it.
 pub(crate) struct FakeS3 {
     pub(crate) address: SocketAddr,
-    pub(crate) state: Arc<Mutex<State>>,
+    pub(crate) state: Arc<Mutex<FakeS3State>>,
     task: AbortHandle,
 }
 
 #[derive(Default)]
-pub(crate) struct State {
+pub(crate) struct FakeS3State {
     pub(crate) objects: BTreeMap<String, Bytes>,
     pub(crate) uploads: BTreeMap<String, BTreeMap<usize, Bytes>>,
     /// One line for each request that the mock S3 server received: method, path, and the query's keys.
     pub(crate) log: Vec<String>,
     /// Scripted responses, in order. Each replaces the response to a request whose log line contains its text.
-    pub(crate) script: Vec<Scripted>,
+    pub(crate) script: Vec<ScriptedReply>,
     next_upload: usize,
 }
 
-pub(crate) struct Scripted {
+pub(crate) struct ScriptedReply {
     pub(crate) holds: &'static str,
     /// Whether the request still executes although it gets a scripted reply, which simulates a lost response.
     pub(crate) is_done: bool,
@@ -50,7 +50,7 @@ impl FakeS3 {
     pub(crate) async fn start() -> FakeS3 {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let state = Arc::new(Mutex::new(State::default()));
+        let state = Arc::new(Mutex::new(FakeS3State::default()));
         let shared = Arc::clone(&state);
         let task = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -77,7 +77,7 @@ impl FakeS3 {
         status: u16,
         code: &'static str,
     ) {
-        let scripted = Scripted {
+        let scripted = ScriptedReply {
             holds,
             is_done,
             status,
@@ -99,7 +99,7 @@ impl Drop for FakeS3 {
     }
 }
 
-type Answer = Response<Full<Bytes>>;
+type S3Response = Response<Full<Bytes>>;
 
 struct S3Request {
     method: Method,
@@ -109,7 +109,7 @@ struct S3Request {
     body: Bytes,
 }
 
-async fn answer(state: &Mutex<State>, request: Request<Incoming>) -> Result<Answer, !> {
+async fn answer(state: &Mutex<FakeS3State>, request: Request<Incoming>) -> Result<S3Response, !> {
     let (head, body) = request.into_parts();
     let body = body.collect().await.unwrap().to_bytes();
     let url = Url::parse(&format!("http://s3{}", head.uri)).unwrap();
@@ -156,8 +156,8 @@ impl S3Request {
     }
 }
 
-impl State {
-    fn carry_out(&mut self, request: &S3Request) -> Answer {
+impl FakeS3State {
+    fn carry_out(&mut self, request: &S3Request) -> S3Response {
         let upload = request.query.get("uploadId");
         match (request.method.as_str(), upload) {
             ("GET", _) if request.key.is_empty() => self.list(request),
@@ -178,7 +178,7 @@ impl State {
         }
     }
 
-    fn put(&mut self, request: &S3Request) -> Answer {
+    fn put(&mut self, request: &S3Request) -> S3Response {
         if request.header("if-none-match") == Some("*") && self.objects.contains_key(&request.key) {
             return failure(412, "PreconditionFailed");
         }
@@ -198,7 +198,7 @@ impl State {
         xml("<CopyObjectResult><ETag>\"e\"</ETag></CopyObjectResult>")
     }
 
-    fn get(&self, request: &S3Request) -> Answer {
+    fn get(&self, request: &S3Request) -> S3Response {
         let Some(bytes) = self.objects.get(&request.key) else {
             return failure(404, "NoSuchKey");
         };
@@ -214,7 +214,7 @@ impl State {
         answer
     }
 
-    fn begin(&mut self) -> Answer {
+    fn begin(&mut self) -> S3Response {
         self.next_upload += 1;
         let upload = format!("upload-{}", self.next_upload);
         self.uploads.insert(upload.clone(), BTreeMap::new());
@@ -223,7 +223,7 @@ impl State {
         ))
     }
 
-    fn put_part(&mut self, request: &S3Request, upload: &str) -> Answer {
+    fn put_part(&mut self, request: &S3Request, upload: &str) -> S3Response {
         let Some(parts) = self.uploads.get_mut(upload) else {
             return failure(404, "NoSuchUpload");
         };
@@ -234,7 +234,7 @@ impl State {
         plain(200, Bytes::new())
     }
 
-    fn complete(&mut self, request: &S3Request, upload: &str) -> Answer {
+    fn complete(&mut self, request: &S3Request, upload: &str) -> S3Response {
         let Some(parts) = self.uploads.remove(upload) else {
             return failure(404, "NoSuchUpload");
         };
@@ -245,7 +245,7 @@ impl State {
         xml("<CompleteMultipartUploadResult><ETag>\"e\"</ETag></CompleteMultipartUploadResult>")
     }
 
-    fn list(&self, request: &S3Request) -> Answer {
+    fn list(&self, request: &S3Request) -> S3Response {
         assert_eq!(request.query["list-type"], "2");
         let prefix = request.query.get("prefix").map_or("", String::as_str);
         let after = request
@@ -284,7 +284,7 @@ fn read_range(text: &str, size: usize) -> Range<usize> {
     first.parse().unwrap()..size.min(last + 1)
 }
 
-fn plain(status: u16, body: Bytes) -> Answer {
+fn plain(status: u16, body: Bytes) -> S3Response {
     Response::builder()
         .status(StatusCode::from_u16(status).unwrap())
         .header("etag", "\"e\"")
@@ -294,11 +294,11 @@ fn plain(status: u16, body: Bytes) -> Answer {
         .unwrap()
 }
 
-fn xml(body: &str) -> Answer {
+fn xml(body: &str) -> S3Response {
     plain(200, Bytes::from(body.to_owned()))
 }
 
-fn failure(status: u16, code: &str) -> Answer {
+fn failure(status: u16, code: &str) -> S3Response {
     plain(
         status,
         Bytes::from(format!("<Error><Code>{code}</Code></Error>")),

@@ -20,25 +20,25 @@ const SHARED_FOR_MS: u64 = 7 * 24 * 3_600_000;
 
 /// A snapshot's manifest: maps the files of a data folder to their chunks, and those to archive objects (packs).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Manifest {
+pub struct PackedSnapshotManifest {
     /// The folders' relative paths.
     pub(super) folders: Vec<String>,
-    pub(super) files: Vec<FileEntry>,
-    pub(super) chunks: Vec<Chunk>,
-    pub(super) packs: Vec<Pack>,
+    pub(super) files: Vec<ManifestFile>,
+    pub(super) chunks: Vec<FileChunk>,
+    pub(super) packs: Vec<ChunkPack>,
     #[serde(skip)]
     pub(super) is_unprepared: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct FileEntry {
+pub(super) struct ManifestFile {
     pub(super) path: String,
     /// The file's chunks in order, as indexes into the manifest's `chunks`.
     pub(super) chunks: Vec<usize>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Chunk {
+pub(super) struct FileChunk {
     pub(super) sum: [u8; 32],
     pub(super) bytes: u64,
     /// The index of the pack (archive object) that holds the chunk. The next field is its offset there.
@@ -49,7 +49,7 @@ pub(super) struct Chunk {
 
 /// An archive object that holds chunks of a snapshot's files.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Pack {
+pub struct ChunkPack {
     /// The name of this archive object of file chunks (pack).
     pub name: String,
     /// The object's size in the archive.
@@ -58,10 +58,10 @@ pub struct Pack {
     pub made_at: UnixMillis,
 }
 
-impl Manifest {
+impl PackedSnapshotManifest {
     /// The archive objects (packs) that a restore of this snapshot needs.
     #[must_use]
-    pub fn packs(&self) -> &[Pack] {
+    pub fn packs(&self) -> &[ChunkPack] {
         &self.packs
     }
 
@@ -88,12 +88,12 @@ impl Manifest {
     /// The archive objects (packs) that the next snapshot may reuse: recent ones of which this snapshot still references at least
     /// half.
     #[must_use]
-    pub fn worth_sharing(&self, now: UnixMillis) -> Vec<&Pack> {
+    pub fn reusable_packs(&self, now: UnixMillis) -> Vec<&ChunkPack> {
         let mut needed = vec![0; self.packs.len()];
         for chunk in &self.chunks {
             needed[chunk.pack] += chunk.stored_bytes;
         }
-        let is_worth = |(pack, needed): &(&Pack, u64)| {
+        let is_worth = |(pack, needed): &(&ChunkPack, u64)| {
             needed * 2 >= pack.bytes && now.millis_since(pack.made_at) < SHARED_FOR_MS
         };
         let packs = self.packs.iter().zip(needed).filter(is_worth);
@@ -116,16 +116,16 @@ impl Manifest {
         packed.finish()
     }
 
-    /// Reads what [`Manifest::encode`] gave.
+    /// Reads what [`PackedSnapshotManifest::encode`] gave.
     ///
     /// # Errors
     /// [`io::ErrorKind::InvalidData`] when it is damaged or of another version.
-    pub fn decode(bytes: &[u8]) -> io::Result<Manifest> {
+    pub fn decode(bytes: &[u8]) -> io::Result<PackedSnapshotManifest> {
         let unprepared = bytes.strip_prefix(UNPREPARED_MAGIC);
         let packed = unprepared.or(bytes.strip_prefix(MAGIC));
         let packed = packed.ok_or_else(|| damaged("its manifest has an unknown version"))?;
         let plain = zstd::decode_all(packed).map_err(damaged)?;
-        let manifest = Manifest {
+        let manifest = PackedSnapshotManifest {
             is_unprepared: unprepared.is_some(),
             ..postcard::from_bytes(&plain).map_err(damaged)?
         };
@@ -142,7 +142,7 @@ impl Manifest {
             .iter()
             .chain(self.files.iter().map(|file| &file.path));
         let mut used = self.files.iter().flat_map(|file| &file.chunks);
-        let fits = |chunk: &Chunk| {
+        let fits = |chunk: &FileChunk| {
             let end = chunk.at.checked_add(chunk.stored_bytes);
             let pack = self.packs.get(chunk.pack).zip(end);
             chunk.bytes <= CHUNK_BYTES as u64 && pack.is_some_and(|(pack, end)| end <= pack.bytes)

@@ -12,9 +12,9 @@ mod packer;
 mod unpacker;
 
 pub(crate) use manifest::is_within;
-pub use manifest::{Manifest, Pack};
-pub use packer::{FullPack, PACK_BYTES, Packer};
-pub use unpacker::Unpacker;
+pub use manifest::{ChunkPack, PackedSnapshotManifest};
+pub use packer::{ChunkPacker, FullPack, PACK_BYTES};
+pub use unpacker::ChunkUnpacker;
 
 #[cfg(test)]
 mod tests;

@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use quorate_base::UnixMillis;
 
-use super::manifest::{CHUNK_BYTES, Chunk, FileEntry, Manifest, Pack};
+use super::manifest::{CHUNK_BYTES, ChunkPack, FileChunk, ManifestFile, PackedSnapshotManifest};
 use crate::read_ahead::ReadAhead;
 
 /// The size at which a pack, an archive object of file chunks, is full.
@@ -25,8 +25,8 @@ pub struct FullPack {
 }
 
 /// Builds one snapshot, by packing its files' chunks into archive objects. All of its methods block.
-pub struct Packer<S> {
-    manifest: Manifest,
+pub struct ChunkPacker<S> {
+    manifest: PackedSnapshotManifest,
     /// The name prefix of the snapshot's archive objects (packs).
     stem: String,
     now: UnixMillis,
@@ -36,13 +36,13 @@ pub struct Packer<S> {
     chunks: HashMap<[u8; 32], usize>,
     packs: HashMap<String, usize>,
     /// An earlier snapshot's chunks that this one may reuse, by checksum, and the archive objects (packs) that hold them.
-    earlier: (HashMap<[u8; 32], Chunk>, Vec<Pack>),
+    earlier: (HashMap<[u8; 32], FileChunk>, Vec<ChunkPack>),
     /// The archive object (pack) that is being filled with chunks, with its index in the manifest.
     open: Option<(usize, Vec<u8>)>,
     compressor: zstd::bulk::Compressor<'static>,
 }
 
-impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
+impl<S: FnMut(FullPack) -> io::Result<()>> ChunkPacker<S> {
     /// Starts a snapshot. Chunks are grouped into objects (packs) of about `pack_bytes`, and each is passed to `store` under a name
     /// that begins with `stem`.
     ///
@@ -53,9 +53,9 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
         now: UnixMillis,
         pack_bytes: usize,
         store: S,
-    ) -> io::Result<Packer<S>> {
-        Ok(Packer {
-            manifest: Manifest::default(),
+    ) -> io::Result<ChunkPacker<S>> {
+        Ok(ChunkPacker {
+            manifest: PackedSnapshotManifest::default(),
             stem,
             now,
             pack_bytes,
@@ -69,7 +69,11 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
     }
 
     /// Deduplicates this snapshot's chunks against the selected archive objects (packs) of an earlier snapshot.
-    pub fn share(&mut self, earlier: Manifest, is_shared: impl Fn(&Pack) -> bool) {
+    pub fn share(
+        &mut self,
+        earlier: PackedSnapshotManifest,
+        is_shared: impl Fn(&ChunkPack) -> bool,
+    ) {
         let chunks = earlier.chunks.into_iter();
         let chunks = chunks.filter(|chunk| is_shared(&earlier.packs[chunk.pack]));
         self.earlier = (
@@ -110,7 +114,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
     /// Adds the entries of a tar stream, or of several concatenated ones, and reads to the end.
     ///
     /// # Errors
-    /// As [`Packer::add_tree`].
+    /// As [`ChunkPacker::add_tree`].
     pub fn add_tar(&mut self, from: impl Read) -> io::Result<()> {
         let mut archive = tar::Archive::new(from);
         archive.set_ignore_zeros(true);
@@ -135,7 +139,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
     ///
     /// # Errors
     /// Errors of `store`.
-    pub fn finish(mut self) -> io::Result<Manifest> {
+    pub fn finish(mut self) -> io::Result<PackedSnapshotManifest> {
         self.close_pack()?;
         self.manifest.folders.retain(|folder| !folder.is_empty());
         // A tar may have a file twice, and its last one counts.
@@ -149,7 +153,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
     /// Adds one file, by its path in the data folder.
     ///
     /// # Errors
-    /// As [`Packer::add_tree`].
+    /// As [`ChunkPacker::add_tree`].
     pub fn add_file(&mut self, path: &Path, mut from: impl Read) -> io::Result<()> {
         let mut chunks = Vec::new();
         let mut bytes = Vec::with_capacity(CHUNK_BYTES);
@@ -163,7 +167,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
             bytes.clear();
         }
         let path = relative(path)?;
-        self.manifest.files.push(FileEntry { path, chunks });
+        self.manifest.files.push(ManifestFile { path, chunks });
         Ok(())
     }
 
@@ -173,7 +177,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
             return Ok(*known);
         }
         let chunk = match self.earlier.0.remove(&sum) {
-            Some(stored) => Chunk {
+            Some(stored) => FileChunk {
                 pack: self.index_of(self.earlier.1[stored.pack].clone()),
                 ..stored
             },
@@ -184,16 +188,16 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
         Ok(self.manifest.chunks.len() - 1)
     }
 
-    fn index_of(&mut self, pack: Pack) -> usize {
+    fn index_of(&mut self, pack: ChunkPack) -> usize {
         *self.packs.entry(pack.name.clone()).or_insert_with(|| {
             self.manifest.packs.push(pack);
             self.manifest.packs.len() - 1
         })
     }
 
-    fn pack(&mut self, sum: [u8; 32], bytes: &[u8]) -> io::Result<Chunk> {
+    fn pack(&mut self, sum: [u8; 32], bytes: &[u8]) -> io::Result<FileChunk> {
         let (pack, mut content) = self.open.take().unwrap_or_else(|| {
-            let pack = Pack {
+            let pack = ChunkPack {
                 name: format!("{}-{:08}", self.stem, self.manifest.packs.len()),
                 bytes: 0,
                 made_at: self.now,
@@ -201,7 +205,7 @@ impl<S: FnMut(FullPack) -> io::Result<()>> Packer<S> {
             (self.index_of(pack), Vec::new())
         });
         let stored = self.compressor.compress(bytes)?;
-        let chunk = Chunk {
+        let chunk = FileChunk {
             sum,
             bytes: bytes.len() as u64,
             pack,

@@ -13,7 +13,7 @@ use super::*;
 const DAY_MS: u64 = 24 * 3_600_000;
 
 /// A data folder, and the archive of its snapshots.
-struct World {
+struct SnapshotFixture {
     top: tempfile::TempDir,
     archive: BTreeMap<String, Vec<u8>>,
 }
@@ -24,9 +24,9 @@ fn table(chunks: u8) -> Vec<u8> {
     whole.chain([b"tail".to_vec()]).collect::<Vec<_>>().concat()
 }
 
-impl World {
-    fn new() -> World {
-        let world = World {
+impl SnapshotFixture {
+    fn new() -> SnapshotFixture {
+        let world = SnapshotFixture {
             top: tempfile::tempdir().unwrap(),
             archive: BTreeMap::new(),
         };
@@ -45,28 +45,33 @@ impl World {
         self.top.path().join("data")
     }
 
-    fn take(&mut self, day: u64, pack_bytes: usize, earlier: Option<&Manifest>) -> Manifest {
+    fn take(
+        &mut self,
+        day: u64,
+        pack_bytes: usize,
+        earlier: Option<&PackedSnapshotManifest>,
+    ) -> PackedSnapshotManifest {
         let data = self.data();
         let now = UnixMillis(day * DAY_MS);
         let store = |pack: FullPack| {
             assert_eq!(self.archive.insert(pack.name, pack.bytes), None);
             Ok(())
         };
-        let mut packer = Packer::new(format!("day{day}"), now, pack_bytes, store).unwrap();
+        let mut packer = ChunkPacker::new(format!("day{day}"), now, pack_bytes, store).unwrap();
         if let Some(earlier) = earlier {
             packer.share(earlier.clone(), |pack| {
-                earlier.worth_sharing(now).contains(&pack)
+                earlier.reusable_packs(now).contains(&pack)
             });
         }
         packer.add_tree(&data).unwrap();
-        Manifest::decode(&packer.finish().unwrap().encode().unwrap()).unwrap()
+        PackedSnapshotManifest::decode(&packer.finish().unwrap().encode().unwrap()).unwrap()
     }
 
-    fn restore(&self, manifest: &Manifest) -> io::Result<BTreeMap<PathBuf, Vec<u8>>> {
+    fn restore(&self, manifest: &PackedSnapshotManifest) -> io::Result<BTreeMap<PathBuf, Vec<u8>>> {
         let to = tempfile::tempdir()?;
-        let unpacker = Unpacker::begin(manifest.clone(), to.path())?;
+        let unpacker = ChunkUnpacker::begin(manifest.clone(), to.path())?;
         for (number, pack) in manifest.packs().iter().enumerate() {
-            unpacker.lay_down(number, &self.archive[&pack.name])?;
+            unpacker.unpack_chunks(number, &self.archive[&pack.name])?;
         }
         Ok(content(to.path()))
     }
@@ -93,14 +98,14 @@ fn content(top: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     found
 }
 
-fn new_packs(manifest: &Manifest, day: u64) -> usize {
-    let is_new = |pack: &&Pack| pack.made_at == UnixMillis(day * DAY_MS);
+fn new_packs(manifest: &PackedSnapshotManifest, day: u64) -> usize {
+    let is_new = |pack: &&ChunkPack| pack.made_at == UnixMillis(day * DAY_MS);
     manifest.packs().iter().filter(is_new).count()
 }
 
 #[test]
 fn a_later_snapshot_stores_what_has_changed_and_both_come_back() {
-    let mut world = World::new();
+    let mut world = SnapshotFixture::new();
     let first = world.take(1, 1, None);
     let before = content(&world.data());
     assert_eq!(first.packs().len(), 4, "equal chunks are stored once");
@@ -116,7 +121,7 @@ fn a_later_snapshot_stores_what_has_changed_and_both_come_back() {
 
 #[test]
 fn packs_that_are_old_or_mostly_unused_are_shared_no_further() {
-    let mut world = World::new();
+    let mut world = SnapshotFixture::new();
     let first = world.take(1, PACK_BYTES, None);
     assert_eq!(new_packs(&world.take(7, PACK_BYTES, Some(&first)), 7), 0);
     assert_eq!(new_packs(&world.take(8, PACK_BYTES, Some(&first)), 8), 1);
@@ -128,7 +133,7 @@ fn packs_that_are_old_or_mostly_unused_are_shared_no_further() {
 
 #[test]
 fn a_tar_gives_what_its_folder_gives() {
-    let mut world = World::new();
+    let mut world = SnapshotFixture::new();
     let mut tar = tar::Builder::new(Vec::new());
     tar.append_path_with_name(world.data().join("nothing"), "twin")
         .unwrap();
@@ -137,7 +142,8 @@ fn a_tar_gives_what_its_folder_gives() {
         world.archive.insert(pack.name, pack.bytes);
         Ok(())
     };
-    let mut packer = Packer::new(String::from("tar"), UnixMillis(0), PACK_BYTES, store).unwrap();
+    let mut packer =
+        ChunkPacker::new(String::from("tar"), UnixMillis(0), PACK_BYTES, store).unwrap();
     packer.add_tar(&tar.into_inner().unwrap()[..]).unwrap();
     let manifest = packer.finish().unwrap();
     assert!(world.restore(&manifest).unwrap() == content(&world.data()));
@@ -145,7 +151,7 @@ fn a_tar_gives_what_its_folder_gives() {
 
 #[test]
 fn damage_is_refused() {
-    let mut world = World::new();
+    let mut world = SnapshotFixture::new();
     let manifest = world.take(1, PACK_BYTES, None);
     let whole = world.archive["day1-00000000"].clone();
     let mut flipped = whole.clone();
@@ -155,7 +161,7 @@ fn damage_is_refused() {
         let error = world.restore(&manifest).map(drop).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
     }
-    let changes: [fn(&mut Manifest); 3] = [
+    let changes: [fn(&mut PackedSnapshotManifest); 3] = [
         |manifest| manifest.files[0].path = String::from("../outside"),
         |manifest| manifest.files[0].chunks.push(99),
         |manifest| manifest.chunks[0].at = u64::MAX,
@@ -163,7 +169,7 @@ fn damage_is_refused() {
     for change in changes {
         let mut wrong = manifest.clone();
         change(&mut wrong);
-        let error = Manifest::decode(&wrong.encode().unwrap()).unwrap_err();
+        let error = PackedSnapshotManifest::decode(&wrong.encode().unwrap()).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
     }
 }
@@ -171,8 +177,9 @@ fn damage_is_refused() {
 #[test]
 fn a_snapshot_that_was_stored_in_format_2_comes_back_and_needs_no_preparing() {
     let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/snapshot-2");
-    let manifest = Manifest::decode(&fs::read(stored.join("manifest")).unwrap()).unwrap();
-    let mut world = World::new();
+    let manifest =
+        PackedSnapshotManifest::decode(&fs::read(stored.join("manifest")).unwrap()).unwrap();
+    let mut world = SnapshotFixture::new();
     let pack = "pack-00000000";
     world
         .archive
@@ -184,9 +191,14 @@ fn a_snapshot_that_was_stored_in_format_2_comes_back_and_needs_no_preparing() {
 
 #[test]
 fn a_snapshot_that_is_still_to_be_prepared_has_format_3() {
-    let mut packer = Packer::new(String::new(), UnixMillis(0), PACK_BYTES, |_| Ok(())).unwrap();
+    let mut packer =
+        ChunkPacker::new(String::new(), UnixMillis(0), PACK_BYTES, |_| Ok(())).unwrap();
     packer.mark_unprepared();
     let stored = packer.finish().unwrap().encode().unwrap();
     assert!(stored.starts_with(b"quorate-snapshot 3\n"));
-    assert!(Manifest::decode(&stored).unwrap().is_unprepared());
+    assert!(
+        PackedSnapshotManifest::decode(&stored)
+            .unwrap()
+            .is_unprepared()
+    );
 }

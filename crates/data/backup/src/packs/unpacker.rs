@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{Advice, fadvise};
 use sha2::{Digest, Sha256};
 
-use super::manifest::{CHUNK_BYTES, Manifest, damaged};
+use super::manifest::{CHUNK_BYTES, PackedSnapshotManifest, damaged};
 
 /// A destination of a snapshot's chunk: a file, and an offset in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct ChunkDestination {
     chunk: usize,
     file: usize,
     at: u64,
@@ -21,19 +21,19 @@ struct Place {
 
 /// Restores a snapshot's files into a folder, without fsync. All methods block.
 #[derive(Debug)]
-pub struct Unpacker {
-    manifest: Manifest,
+pub struct ChunkUnpacker {
+    manifest: PackedSnapshotManifest,
     folder: PathBuf,
     /// For each archive object (pack), the file positions at which its chunks belong, ordered by chunk.
-    places: Vec<Vec<Place>>,
+    places: Vec<Vec<ChunkDestination>>,
 }
 
-impl Unpacker {
+impl ChunkUnpacker {
     /// Makes the folders and empty files below `folder`, for their owner alone.
     ///
     /// # Errors
     /// File I/O errors.
-    pub fn begin(manifest: Manifest, folder: &Path) -> io::Result<Unpacker> {
+    pub fn begin(manifest: PackedSnapshotManifest, folder: &Path) -> io::Result<ChunkUnpacker> {
         let make = |path: &Path| DirBuilder::new().recursive(true).mode(0o700).create(path);
         for path in &manifest.folders {
             make(&folder.join(path))?;
@@ -49,12 +49,12 @@ impl Unpacker {
                 .open(path)?;
             let mut at = 0;
             for &chunk in &entry.chunks {
-                places[manifest.chunks[chunk].pack].push(Place { chunk, file, at });
+                places[manifest.chunks[chunk].pack].push(ChunkDestination { chunk, file, at });
                 at += manifest.chunks[chunk].bytes;
             }
         }
         places.iter_mut().for_each(|places| places.sort_unstable());
-        Ok(Unpacker {
+        Ok(ChunkUnpacker {
             manifest,
             folder: folder.to_owned(),
             places,
@@ -63,7 +63,7 @@ impl Unpacker {
 
     /// The manifest of the snapshot that is unpacked.
     #[must_use]
-    pub fn manifest(&self) -> &Manifest {
+    pub fn manifest(&self) -> &PackedSnapshotManifest {
         &self.manifest
     }
 
@@ -71,7 +71,7 @@ impl Unpacker {
     ///
     /// # Errors
     /// File I/O errors; [`io::ErrorKind::InvalidData`] when a chunk is not what was stored.
-    pub fn lay_down(&self, pack: usize, content: &[u8]) -> io::Result<()> {
+    pub fn unpack_chunks(&self, pack: usize, content: &[u8]) -> io::Result<()> {
         let mut decompressor = zstd::bulk::Decompressor::new()?;
         let mut bytes = Vec::with_capacity(CHUNK_BYTES);
         for places in self.places[pack].chunk_by(|one, next| one.chunk == next.chunk) {

@@ -4,8 +4,8 @@ use super::*;
 
 const NOW: UnixMillis = UnixMillis(1_000 * DAY_MS);
 
-fn run(folder: &str, after: u64, end: u64) -> LogRun<u64> {
-    LogRun {
+fn run(folder: &str, after: u64, end: u64) -> LogFileSeries<u64> {
+    LogFileSeries {
         folder: folder.to_owned(),
         after,
         end,
@@ -14,7 +14,7 @@ fn run(folder: &str, after: u64, end: u64) -> LogRun<u64> {
 }
 
 /// Builds a contiguous range of archived log from `since` to `until`, in hours before now.
-fn chain(since: u64, until: u64, runs: &[LogRun<u64>], ended: bool) -> LogChain<u64> {
+fn chain(since: u64, until: u64, runs: &[LogFileSeries<u64>], ended: bool) -> LogChain<u64> {
     LogChain {
         since: ago(since),
         until: ago(until),
@@ -28,8 +28,8 @@ fn ago(hours: u64) -> UnixMillis {
     UnixMillis(NOW.0 - hours * 3_600_000)
 }
 
-fn base(id: &str, place: u64, hours_ago: u64) -> Base<u64> {
-    Base {
+fn base(id: &str, place: u64, hours_ago: u64) -> BaseBackup<u64> {
+    BaseBackup {
         id: id.to_owned(),
         place,
         at: ago(hours_ago),
@@ -37,7 +37,7 @@ fn base(id: &str, place: u64, hours_ago: u64) -> Base<u64> {
 }
 
 /// Two ranges of archived log and their base backups, with a gap between 30 and 20 hours ago.
-fn with_gap() -> (Vec<LogChain<u64>>, Vec<Base<u64>>) {
+fn with_gap() -> (Vec<LogChain<u64>>, Vec<BaseBackup<u64>>) {
     let first = chain(90, 30, &[run("a", 0, 100), run("b", 100, 200)], true);
     let second = chain(21, 0, &[run("c", 300, 400), run("d", 400, 500)], false);
     let bases = vec![
@@ -56,7 +56,8 @@ fn a_base_is_due_when_a_chain_has_none_and_once_in_each_window() {
     let hours = |hours: u64| UnixMillis(now.0 - hours * 3_600_000);
     let log = vec![chain(90, 0, &[run("a", 10, 100)], false)];
     let base = |place| [base("x", place, 1)];
-    let due = |bases: &[Base<u64>], newest, now| is_base_due(&log, bases, newest, window, now);
+    let due =
+        |bases: &[BaseBackup<u64>], newest, now| is_base_due(&log, bases, newest, window, now);
     assert!(due(&[], None, now));
     assert!(
         due(&base(9), Some((hours(1), false)), now),
@@ -104,14 +105,14 @@ fn a_point_in_time_is_restored_from_the_newest_base_before_it() {
         );
         assert_eq!(plan.groups, 2);
     }
-    assert_eq!(at(91, 35), Err(Unrestorable::TooEarly(ago(90))));
-    assert_eq!(at(50, 2), Err(Unrestorable::TooEarly(ago(48))));
-    assert_eq!(at(25, 35), Err(Unrestorable::Gap(ago(30), ago(20))));
+    assert_eq!(at(91, 35), Err(UnrestorableReason::TooEarly(ago(90))));
+    assert_eq!(at(50, 2), Err(UnrestorableReason::TooEarly(ago(48))));
+    assert_eq!(at(25, 35), Err(UnrestorableReason::Gap(ago(30), ago(20))));
     let later = UnixMillis(NOW.0 + 1);
     let late = decide_restore(&backup, &bases, 35, later, NOW);
-    assert_eq!(late, Err(Unrestorable::TooLate(NOW)));
+    assert_eq!(late, Err(UnrestorableReason::TooLate(NOW)));
     let none = decide_restore(&backup, &[], 35, NOW, NOW);
-    assert_eq!(none, Err(Unrestorable::Nothing));
+    assert_eq!(none, Err(UnrestorableReason::Nothing));
 }
 
 #[test]
@@ -165,10 +166,10 @@ fn the_last_restorable_state_stays_until_a_newer_one_is_restorable() {
         let old = chain(off + 5, off, &[run("a", 0, 100)], true);
         let mut chains = vec![old, chain(1, 1, &[run("b", 101, 101)], false)];
         let mut bases = vec![base("old", 0, off + 5)];
-        let expiry = |chains: &[LogChain<u64>], bases: &[Base<u64>]| {
+        let expiry = |chains: &[LogChain<u64>], bases: &[BaseBackup<u64>]| {
             decide_expiry(chains, bases, 1, retention_start(chains, bases, NOW))
         };
-        let before = Restorable {
+        let before = RestorableRange {
             earliest: ago(off + 5),
             latest: ago(off),
         };

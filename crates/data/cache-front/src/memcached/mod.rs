@@ -9,16 +9,16 @@
 //! that is replaced. Binary protocol and TLS pass as they are. Source of the answers' form: AWS, "Adding auto discovery to your
 //! client library".
 
-mod carry;
+mod relay;
 mod replies;
 mod requests;
 
-pub use carry::carry;
-pub(crate) use carry::carry_metered;
+pub use relay::relay;
+pub(crate) use relay::relay_metered;
 
 /// The nodes of a Memcached cluster, as its endpoints report them to clients for auto discovery.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Nodes {
+pub struct DiscoveryNodes {
     /// The version of Memcached's auto discovery list, which rises with each change of the nodes.
     pub version: u64,
     /// Where clients reach each node.

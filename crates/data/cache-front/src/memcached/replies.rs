@@ -2,16 +2,16 @@
 
 use std::collections::VecDeque;
 
-use super::Nodes;
+use super::DiscoveryNodes;
 use super::requests::{PendingQuery, number, words};
-use crate::meter::ECPU_BYTES;
+use crate::ecpu_meter::ECPU_BYTES;
 
 /// The longest reply line that is parsed. Longer lines pass through unchanged.
 const LINE_BYTES_MAX: usize = 512;
 
 /// Incremental parser of memcached's replies.
 #[derive(Debug, Default)]
-pub(super) struct Replies {
+pub(super) struct MemcachedReplyParser {
     /// The partial line, buffered while it may still need replacing.
     line: Vec<u8>,
     /// The current line is too long to need rewriting, and passes through unchanged.
@@ -24,7 +24,7 @@ pub(super) struct Replies {
     pub(super) unpaid_bytes: u64,
 }
 
-impl Replies {
+impl MemcachedReplyParser {
     /// Consumes memcached's reply bytes, and writes the bytes for the client to `out`. Each `MN` reply pops the pending request in
     /// `pending` that it answers.
     pub(super) fn take(
@@ -32,7 +32,7 @@ impl Replies {
         mut bytes: &[u8],
         out: &mut Vec<u8>,
         pending: &mut VecDeque<PendingQuery>,
-        cluster: Option<&Nodes>,
+        cluster: Option<&DiscoveryNodes>,
     ) {
         // Detect the first byte of a response in Memcached's binary protocol (0x81), or of a TLS handshake (0x16).
         let starts = self.line.is_empty() && self.data == 0 && !self.passing;
@@ -78,7 +78,7 @@ impl Replies {
         &mut self,
         out: &mut Vec<u8>,
         pending: &mut VecDeque<PendingQuery>,
-        cluster: Option<&Nodes>,
+        cluster: Option<&DiscoveryNodes>,
     ) {
         self.passing = false;
         let line = std::mem::take(&mut self.line);
@@ -104,7 +104,7 @@ impl Replies {
 }
 
 /// Writes the auto discovery reply: the version, a line break, `host|address|port` of each with spaces between, a line break.
-fn write_config(out: &mut Vec<u8>, head: &str, cluster: Option<&Nodes>) {
+fn write_config(out: &mut Vec<u8>, head: &str, cluster: Option<&DiscoveryNodes>) {
     if let Some(cluster) = cluster {
         let node = |(index, at): (usize, &std::net::SocketAddr)| match cluster.names.get(index) {
             // Clients prefer the address if there is one.
@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn answers_about_the_cluster_stand_where_the_no_ops_were() {
-        let cluster = Nodes {
+        let cluster = DiscoveryNodes {
             version: 12,
             addresses: vec![
                 "127.0.0.1:7001".parse().unwrap(),
@@ -144,7 +144,7 @@ mod tests {
         for piece in [1, 2, 5, input.len()] {
             let mut requested =
                 VecDeque::from([PendingQuery::Config, PendingQuery::Key, PendingQuery::NoOp]);
-            let mut replies = Replies::default();
+            let mut replies = MemcachedReplyParser::default();
             let mut out = Vec::new();
             for bytes in input.chunks(piece) {
                 replies.take(bytes, &mut out, &mut requested, Some(&cluster));
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn without_a_cluster_there_is_nothing_to_report() {
-        let mut replies = Replies::default();
+        let mut replies = MemcachedReplyParser::default();
         let mut out = Vec::new();
         replies.take(
             b"MN\r\n",

@@ -1,6 +1,6 @@
 //! Parser of memcached requests: lines, some followed by data blocks. Pure.
 
-use crate::meter::{Cost, ECPU_BYTES};
+use crate::ecpu_meter::{ECPU_BYTES, EcpuCost};
 
 /// After a longer line, the rest of the connection passes through unparsed.
 const LINE_BYTES_MAX: usize = 64 << 10;
@@ -22,7 +22,7 @@ pub(super) enum PendingQuery {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum State {
+enum MemcachedParseState {
     /// The parser is inside a memcached command line. Holds the bytes buffered so far.
     Line(Vec<u8>),
     /// The parser is inside a data block, of which this many bytes are left.
@@ -33,30 +33,30 @@ enum State {
 
 /// Incremental parser of a client's requests.
 #[derive(Debug)]
-pub(super) struct Requests {
-    state: State,
+pub(super) struct MemcachedRequestParser {
+    state: MemcachedParseState,
     first: bool,
     is_serverless: bool,
-    cost: Cost,
+    cost: EcpuCost,
 }
 
-impl Requests {
-    pub(super) fn new(is_serverless: bool) -> Requests {
-        Requests {
-            state: State::Line(Vec::new()),
+impl MemcachedRequestParser {
+    pub(super) fn new(is_serverless: bool) -> MemcachedRequestParser {
+        MemcachedRequestParser {
+            state: MemcachedParseState::Line(Vec::new()),
             first: true,
             is_serverless,
-            cost: Cost::default(),
+            cost: EcpuCost::default(),
         }
     }
 
     /// The ECPU cost of the requests since the last call. None once the stream can no longer be parsed.
-    pub(super) fn take_cost(&mut self) -> Option<Cost> {
-        (self.state != State::Opaque).then(|| std::mem::take(&mut self.cost))
+    pub(super) fn take_cost(&mut self) -> Option<EcpuCost> {
+        (self.state != MemcachedParseState::Opaque).then(|| std::mem::take(&mut self.cost))
     }
 
     /// Prices a request to a serverless cache. A command that configures or inspects the engine becomes an unknown one.
-    fn screen(&mut self, line: &mut Vec<u8>) {
+    fn price_request(&mut self, line: &mut Vec<u8>) {
         let words: Vec<&[u8]> = words(line).collect();
         let keys = match words[..] {
             [b"version" | b"quit" | b"mn" | b"config", ..] | [b"stats"] | [b"stats", b"reset"] => {
@@ -88,16 +88,16 @@ impl Requests {
             self.first = false;
             // These first bytes start the binary protocol or a TLS handshake, which are not parsed.
             if matches!(bytes[0], 0x80 | 0x16) {
-                self.state = State::Opaque;
+                self.state = MemcachedParseState::Opaque;
             }
         }
         while !bytes.is_empty() {
             match &mut self.state {
-                State::Opaque => {
+                MemcachedParseState::Opaque => {
                     out.extend_from_slice(bytes);
                     return;
                 }
-                State::Data(left) => {
+                MemcachedParseState::Data(left) => {
                     let taken = usize::try_from(*left)
                         .unwrap_or(usize::MAX)
                         .min(bytes.len());
@@ -105,21 +105,21 @@ impl Requests {
                     bytes = &bytes[taken..];
                     *left -= taken as u64;
                     if *left == 0 {
-                        self.state = State::Line(Vec::new());
+                        self.state = MemcachedParseState::Line(Vec::new());
                     }
                 }
-                State::Line(line) => {
+                MemcachedParseState::Line(line) => {
                     let end = bytes.iter().position(|byte| *byte == b'\n');
                     let taken = end.map_or(bytes.len(), |end| end + 1);
                     line.extend_from_slice(&bytes[..taken]);
                     bytes = &bytes[taken..];
                     if line.len() > LINE_BYTES_MAX {
                         out.append(line);
-                        self.state = State::Opaque;
+                        self.state = MemcachedParseState::Opaque;
                     } else if end.is_some() {
                         let mut line = std::mem::take(line);
                         if self.is_serverless {
-                            self.screen(&mut line);
+                            self.price_request(&mut line);
                         }
                         self.state = end_of_line(&line, out, pending);
                     }
@@ -131,7 +131,11 @@ impl Requests {
 
 /// Forwards a complete command line to memcached, and returns the parser's next state. An auto discovery request is replaced by a
 /// no-op.
-fn end_of_line(line: &[u8], out: &mut Vec<u8>, pending: &mut Vec<PendingQuery>) -> State {
+fn end_of_line(
+    line: &[u8],
+    out: &mut Vec<u8>,
+    pending: &mut Vec<PendingQuery>,
+) -> MemcachedParseState {
     let words: Vec<&[u8]> = words(line).collect();
     let question = match words[..] {
         [b"config", b"get", b"cluster"] => Some(PendingQuery::Config),
@@ -146,8 +150,8 @@ fn end_of_line(line: &[u8], out: &mut Vec<u8>, pending: &mut Vec<PendingQuery>) 
     pending.extend(question);
     match data_bytes(&words) {
         // A data block is followed by its own CRLF, which takes two more bytes.
-        Some(bytes) => State::Data(bytes + 2),
-        None => State::Line(Vec::new()),
+        Some(bytes) => MemcachedParseState::Data(bytes + 2),
+        None => MemcachedParseState::Line(Vec::new()),
     }
 }
 
@@ -180,7 +184,7 @@ mod tests {
     fn sent(input: &[u8], piece: usize) -> (Vec<u8>, Vec<PendingQuery>) {
         let mut out = Vec::new();
         let mut requested = Vec::new();
-        let mut requests = Requests::new(false);
+        let mut requests = MemcachedRequestParser::new(false);
         for bytes in input.chunks(piece) {
             requests.take(bytes, &mut out, &mut requested);
         }

@@ -9,14 +9,14 @@
 //! replies with requests, which subscriptions and `CLIENT REPLY` make hard. The engine still checks the login and the permissions
 //! of the marked command.
 
-mod mark;
 mod replies;
-mod screen;
+mod request_filter;
+mod request_tag;
 #[cfg(test)]
 mod tests;
 mod topology;
 
-pub(crate) use replies::Replies;
-pub use screen::SETTLE_COMMAND;
-pub(crate) use screen::{Peer, Screen};
-pub(crate) use topology::Topology;
+pub(crate) use replies::ServerlessReplyParser;
+pub use request_filter::SETTLE_COMMAND;
+pub(crate) use request_filter::{PeerKind, ServerlessRequestFilter};
+pub(crate) use topology::ClusterTopology;

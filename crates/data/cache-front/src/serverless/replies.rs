@@ -1,8 +1,8 @@
 //! Meters a serverless cache's replies in ECPUs, and rewrites those of tagged requests. Other values stream through unbuffered.
 
-use super::mark::{Answer, Mark};
-use super::topology::Topology;
-use crate::meter::ECPU_BYTES;
+use super::request_tag::{RequestTag, SubstituteReply};
+use super::topology::ClusterTopology;
+use crate::ecpu_meter::ECPU_BYTES;
 
 /// Maximum size of a reply that is buffered for rewriting.
 const HELD_BYTES_MAX: usize = 1 << 20;
@@ -12,7 +12,7 @@ const NO_CLUSTER: &[u8] = b"-ERR This instance has cluster support disabled";
 
 /// Incremental parser of the engine's replies.
 #[derive(Debug, Default)]
-pub(crate) struct Replies {
+pub(crate) struct ServerlessReplyParser {
     /// The first bytes of the reply line being parsed.
     head: Vec<u8>,
     /// The bytes left of the current bulk string, and the number of values left in the current reply.
@@ -23,17 +23,17 @@ pub(crate) struct Replies {
     /// The current reply, buffered if the proxy may replace it.
     held: Option<Vec<u8>>,
     /// The tag that says how to rewrite the next reply.
-    mark: Option<Mark>,
+    mark: Option<RequestTag>,
     has_maps: bool,
 }
 
-impl Replies {
+impl ServerlessReplyParser {
     /// Consumes reply bytes, and appends the client's bytes to `out`. Returns how many bytes are still to be charged as ECPUs.
     pub(crate) fn take(
         &mut self,
         mut rest: &[u8],
         out: &mut Vec<u8>,
-        topology: &Topology<'_>,
+        topology: &ClusterTopology<'_>,
     ) -> u64 {
         let mut unpaid = 0;
         while let Some(first) = rest.first() {
@@ -89,22 +89,22 @@ impl Replies {
         taken
     }
 
-    fn rewritten(&mut self, reply: Vec<u8>, topology: &Topology<'_>) -> Vec<u8> {
+    fn rewritten(&mut self, reply: Vec<u8>, topology: &ClusterTopology<'_>) -> Vec<u8> {
         let answer = match self.mark.take() {
             Some(mark) if reply.starts_with(NO_CLUSTER) => topology.answer(mark, self.has_maps),
             Some(_) if reply.starts_with(b"-") => None,
-            Some(Mark(Answer::Hello, _)) => {
+            Some(RequestTag(SubstituteReply::Hello, _)) => {
                 self.has_maps = reply.starts_with(b"%");
                 let text = str::from_utf8(&reply).ok();
                 text.map(|text| text.replace("$10\r\nstandalone\r\n", "$7\r\ncluster\r\n"))
             }
-            Some(Mark(Answer::Info, _)) => info(&reply),
+            Some(RequestTag(SubstituteReply::Info, _)) => info(&reply),
             Some(_) => None,
             None => {
-                self.mark = Mark::of_prefix(&reply);
+                self.mark = RequestTag::of_prefix(&reply);
                 match self.mark {
                     Some(_) => Some(String::new()),
-                    None => Mark::of_refusal(&reply)
+                    None => RequestTag::of_refusal(&reply)
                         .and_then(|mark| topology.answer(mark, self.has_maps)),
                 }
             }

@@ -1,14 +1,14 @@
 //! Tests of a serverless cache's request and reply parsers, with input split at various boundaries.
 
-use super::mark::{Answer, Mark};
+use super::request_tag::{RequestTag, SubstituteReply};
 use super::topology::slot_of;
-use super::{Replies, Screen, Topology};
-use crate::meter::Meter;
-use crate::policy::Serverless;
-use crate::requests::encode;
+use super::{ClusterTopology, ServerlessReplyParser, ServerlessRequestFilter};
+use crate::ecpu_meter::EcpuMeter;
+use crate::request_parser::encode;
+use crate::settings::ServerlessFrontSettings;
 
-fn cache() -> Serverless {
-    Serverless {
+fn cache() -> ServerlessFrontSettings {
+    ServerlessFrontSettings {
         id: String::from("ab"),
         host: String::from("10.0.0.1"),
         ports: [6379, 6380],
@@ -44,25 +44,27 @@ fn through<S: Default>(
 }
 
 fn sent(input: &str) -> (String, u64) {
-    through(input, |screen: &mut Screen, bytes, out| {
-        screen.take(bytes, out, &cache(), &Meter::default()).bytes
+    through(input, |screen: &mut ServerlessRequestFilter, bytes, out| {
+        screen
+            .take(bytes, out, &cache(), &EcpuMeter::default())
+            .bytes
     })
 }
 
 fn received(input: &str) -> (String, u64) {
-    let topology = Topology {
+    let topology = ClusterTopology {
         cache: &cache(),
         called: Some("shop"),
     };
-    through(input, |replies: &mut Replies, bytes, out| {
+    through(input, |replies: &mut ServerlessReplyParser, bytes, out| {
         replies.take(bytes, out, &topology)
     })
 }
 
-fn prefix_reply(answer: Answer) -> String {
+fn prefix_reply(answer: SubstituteReply) -> String {
     format!(
         "-ERR Syntax error in HELLO option '{}'\r\n",
-        Mark(answer, 0).name()
+        RequestTag(answer, 0).name()
     )
 }
 
@@ -101,7 +103,7 @@ fn only_the_inner_password_lifts_the_screen() {
 #[test]
 fn no_prefix_is_queued_or_skipped() {
     let plain = commands(&["MULTI", "INFO", "EXEC", "CLIENT REPLY SKIP", "INFO"]);
-    let prefix = String::from_utf8(Mark(Answer::Info, 0).prefix()).unwrap();
+    let prefix = String::from_utf8(RequestTag(SubstituteReply::Info, 0).prefix()).unwrap();
     assert_eq!(
         sent(&format!("{plain}info\r\n")).0,
         format!("{plain}{prefix}info\r\n")
@@ -115,7 +117,7 @@ fn nothing_passes_after_a_protocol_error() {
 
 #[test]
 fn a_mark_outlasts_a_push_and_yields_to_a_refusal() {
-    let mark = prefix_reply(Answer::Slots);
+    let mark = prefix_reply(SubstituteReply::Slots);
     let push = ">2\r\n+message\r\n$1\r\na\r\n";
     let (out, _) = received(&format!(
         "{mark}{push}-ERR This instance has cluster support disabled\r\n"
@@ -131,7 +133,7 @@ fn a_mark_outlasts_a_push_and_yields_to_a_refusal() {
 
 #[test]
 fn values_that_look_like_marks_or_like_info_stay_values() {
-    let value = prefix_reply(Answer::Info);
+    let value = prefix_reply(SubstituteReply::Info);
     let input = format!(
         "${}\r\n{value}\r\n$17\r\ncluster_enabled:0\r\n",
         value.len()

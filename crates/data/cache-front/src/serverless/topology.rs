@@ -2,9 +2,9 @@
 //!
 //! It stays the same through failovers, because the gateway moves both ports.
 
-use super::mark::{Answer, MISSING, Mark};
-use super::screen::ARGUMENTS_MAX;
-use crate::policy::Serverless;
+use super::request_filter::ARGUMENTS_MAX;
+use super::request_tag::{MISSING, RequestTag, SubstituteReply};
+use crate::settings::ServerlessFrontSettings;
 
 const SLOTS: u16 = 16_384;
 const PRIMARY: usize = 0;
@@ -15,39 +15,45 @@ const CLUSTER_INFO: &str = "cluster_state:ok\r\ncluster_slots_assigned:16384\r\n
     cluster_current_epoch:1\r\ncluster_my_epoch:1\r\n";
 
 /// A serverless cache's topology, as the proxy reports it to one client connection.
-pub(crate) struct Topology<'a> {
-    pub(crate) cache: &'a Serverless,
+pub(crate) struct ClusterTopology<'a> {
+    pub(crate) cache: &'a ServerlessFrontSettings,
     /// The host name in the client's TLS handshake (SNI), which the client is known to reach and verify.
     pub(crate) called: Option<&'a str>,
 }
 
-impl Topology<'_> {
+impl ClusterTopology<'_> {
     /// Builds the proxy's reply to a tagged request; none for tags that only edit the engine's reply. `has_maps`: the client
     /// speaks RESP3.
-    pub(super) fn answer(&self, Mark(answer, number): Mark, has_maps: bool) -> Option<String> {
+    pub(super) fn answer(
+        &self,
+        RequestTag(answer, number): RequestTag,
+        has_maps: bool,
+    ) -> Option<String> {
         Some(match answer {
-            Answer::Missing => match MISSING.get(usize::try_from(number).ok()?)? {
+            SubstituteReply::Missing => match MISSING.get(usize::try_from(number).ok()?)? {
                 (name, "") => format!("-ERR unknown command '{name}'\r\n"),
                 (_, verb) => format!("-ERR unknown subcommand '{verb}'\r\n"),
             },
-            Answer::TooManyArguments => format!(
+            SubstituteReply::TooManyArguments => format!(
                 "-ERR a request to a serverless cache has at most {ARGUMENTS_MAX} arguments\r\n"
             ),
-            Answer::Moved => format!(
+            SubstituteReply::Moved => format!(
                 "-MOVED {number} {}:{}\r\n",
                 self.host(),
                 self.cache.ports[PRIMARY]
             ),
-            Answer::Number => format!(":{number}\r\n"),
-            Answer::Ok => String::from("+OK\r\n"),
-            Answer::Slots => self.slots(has_maps),
-            Answer::Shards => self.shards(has_maps),
-            Answer::Nodes => text(&format!("{}\n{}\n", self.line(PRIMARY), self.line(REPLICA))),
-            Answer::Replicas => list(&[text(&self.line(REPLICA))]),
-            Answer::ClusterInfo => text(CLUSTER_INFO),
-            Answer::NodeId => text(&self.id(self.own())),
-            Answer::ShardId => text(&self.id(SHARD)),
-            Answer::Hello | Answer::Info => return None,
+            SubstituteReply::Number => format!(":{number}\r\n"),
+            SubstituteReply::Ok => String::from("+OK\r\n"),
+            SubstituteReply::Slots => self.slots(has_maps),
+            SubstituteReply::Shards => self.shards(has_maps),
+            SubstituteReply::Nodes => {
+                text(&format!("{}\n{}\n", self.line(PRIMARY), self.line(REPLICA)))
+            }
+            SubstituteReply::Replicas => list(&[text(&self.line(REPLICA))]),
+            SubstituteReply::ClusterInfo => text(CLUSTER_INFO),
+            SubstituteReply::NodeId => text(&self.id(self.own())),
+            SubstituteReply::ShardId => text(&self.id(SHARD)),
+            SubstituteReply::Hello | SubstituteReply::Info => return None,
         })
     }
 

@@ -6,5 +6,5 @@
 mod read;
 mod write;
 
-pub(crate) use read::Values;
+pub(crate) use read::IonItemParser;
 pub(crate) use write::write_line;

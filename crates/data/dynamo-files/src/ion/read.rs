@@ -9,23 +9,23 @@ use base64::engine::general_purpose::STANDARD;
 use quorate_dynamo_lang::json::NESTING_MAX;
 use quorate_dynamo_lang::{AttributeValue, Item};
 
-use crate::input::{Found, Items, Text};
+use crate::input::{ItemParser, LookaheadReader, ParsedItem};
 
-enum Fault {
+enum IonParseError {
     File(io::Error),
     Item(&'static str),
 }
 
-impl From<io::Error> for Fault {
-    fn from(error: io::Error) -> Fault {
-        Fault::File(error)
+impl From<io::Error> for IonParseError {
+    fn from(error: io::Error) -> IonParseError {
+        IonParseError::File(error)
     }
 }
 
-pub(crate) struct Values(Text);
+pub(crate) struct IonItemParser(LookaheadReader);
 
-impl Items for Values {
-    fn next(&mut self) -> io::Result<Option<Found>> {
+impl ItemParser for IonItemParser {
+    fn next(&mut self) -> io::Result<Option<ParsedItem>> {
         while self.take("$ion_1_0")? {}
         if self.peek()?.is_none() {
             return Ok(None);
@@ -33,8 +33,8 @@ impl Items for Values {
         let line = self.0.line;
         match self.item() {
             Ok(item) => Ok(Some((line, Ok(item)))),
-            Err(Fault::File(error)) => Err(error),
-            Err(Fault::Item(why)) => {
+            Err(IonParseError::File(error)) => Err(error),
+            Err(IonParseError::Item(why)) => {
                 self.recover(line)?;
                 Ok(Some((line, Err(why.to_owned()))))
             }
@@ -42,19 +42,21 @@ impl Items for Values {
     }
 }
 
-impl Values {
-    pub(crate) fn new(text: Text) -> Values {
-        Values(text)
+impl IonItemParser {
+    pub(crate) fn new(text: LookaheadReader) -> IonItemParser {
+        IonItemParser(text)
     }
 
-    fn item(&mut self) -> Result<Item, Fault> {
+    fn item(&mut self) -> Result<Item, IonParseError> {
         // Allow two more nesting levels, for the outer struct and its `Item` field.
         if let AttributeValue::M(mut line) = self.value(NESTING_MAX + 2)?
             && let Some(AttributeValue::M(item)) = line.remove("Item")
         {
             return Ok(item);
         }
-        Err(Fault::Item("A value must be a struct with the field Item"))
+        Err(IonParseError::Item(
+            "A value must be a struct with the field Item",
+        ))
     }
 
     /// Resumes parsing after a malformed item that began on `line`: at the next line, or at the next item of the current line.
@@ -115,10 +117,10 @@ impl Values {
         Ok(word)
     }
 
-    fn value(&mut self, levels: usize) -> Result<AttributeValue, Fault> {
-        let levels = levels
-            .checked_sub(1)
-            .ok_or(Fault::Item("Nesting Levels have exceeded supported limits"))?;
+    fn value(&mut self, levels: usize) -> Result<AttributeValue, IonParseError> {
+        let levels = levels.checked_sub(1).ok_or(IonParseError::Item(
+            "Nesting Levels have exceeded supported limits",
+        ))?;
         if self.take("{{")? {
             return self.blob();
         }
@@ -129,7 +131,7 @@ impl Values {
             let fields = Item::from_iter(fields);
             return (fields.len() == count)
                 .then_some(AttributeValue::M(fields))
-                .ok_or(Fault::Item("A struct has a field twice"));
+                .ok_or(IonParseError::Item("A struct has a field twice"));
         }
         if self.take("[")? {
             return self
@@ -179,9 +181,9 @@ impl Values {
                 .map(AttributeValue::BS),
             _ => {
                 let number = word.replace('_', "").replace(['d', 'D'], "e").parse();
-                number
-                    .map(AttributeValue::N)
-                    .map_err(|_| Fault::Item("A value has a type that DynamoDB does not support"))
+                number.map(AttributeValue::N).map_err(|_| {
+                    IonParseError::Item("A value has a type that DynamoDB does not support")
+                })
             }
         }
     }
@@ -189,13 +191,15 @@ impl Values {
     fn sequence<T>(
         &mut self,
         end: &str,
-        one: impl Fn(&mut Values) -> Result<T, Fault>,
-    ) -> Result<Vec<T>, Fault> {
+        one: impl Fn(&mut IonItemParser) -> Result<T, IonParseError>,
+    ) -> Result<Vec<T>, IonParseError> {
         let mut all = Vec::new();
         while !self.take(end)? {
             all.push(one(self)?);
             if !self.take(",")? && self.peek()? != end.bytes().next() {
-                return Err(Fault::Item("A comma or a closing bracket is missing"));
+                return Err(IonParseError::Item(
+                    "A comma or a closing bracket is missing",
+                ));
             }
         }
         Ok(all)
@@ -204,24 +208,26 @@ impl Values {
     fn set<T: Ord>(
         &mut self,
         member: fn(AttributeValue) -> Option<T>,
-    ) -> Result<BTreeSet<T>, Fault> {
+    ) -> Result<BTreeSet<T>, IonParseError> {
         const BAD: &str = "A set must be a list of different values of its type, and not empty";
         if !(self.take("::")? && self.take("[")?) {
-            return Err(Fault::Item(BAD));
+            return Err(IonParseError::Item(BAD));
         }
         let members = self.sequence("]", |from| match from.peek()? {
             // Refuse an annotated value inside a set. Sets do not count towards the nesting depth, so nested sets would recurse
             // without limit.
-            Some(b'$' | b'\'') if !from.0.rest()?.starts_with(b"'''") => Err(Fault::Item(BAD)),
-            _ => member(from.value(1)?).ok_or(Fault::Item(BAD)),
+            Some(b'$' | b'\'') if !from.0.rest()?.starts_with(b"'''") => {
+                Err(IonParseError::Item(BAD))
+            }
+            _ => member(from.value(1)?).ok_or(IonParseError::Item(BAD)),
         })?;
         let count = members.len();
         Some(BTreeSet::from_iter(members))
             .filter(|set| count > 0 && set.len() == count)
-            .ok_or(Fault::Item(BAD))
+            .ok_or(IonParseError::Item(BAD))
     }
 
-    fn field_name(&mut self) -> Result<String, Fault> {
+    fn field_name(&mut self) -> Result<String, IonParseError> {
         let name = match self.string()? {
             Some(name) => name,
             None if self.take("'")? => self.quoted("'")?,
@@ -229,10 +235,10 @@ impl Values {
         };
         (!name.is_empty() && self.take(":")?)
             .then_some(name)
-            .ok_or(Fault::Item("A field needs a name and a colon"))
+            .ok_or(IonParseError::Item("A field needs a name and a colon"))
     }
 
-    fn blob(&mut self) -> Result<AttributeValue, Fault> {
+    fn blob(&mut self) -> Result<AttributeValue, IonParseError> {
         let mut text = String::new();
         loop {
             self.0.pass_space()?;
@@ -245,11 +251,11 @@ impl Values {
         let bytes = STANDARD.decode(text).ok().filter(|_| is_closed);
         bytes
             .map(AttributeValue::B)
-            .ok_or(Fault::Item("A blob is not base64"))
+            .ok_or(IonParseError::Item("A blob is not base64"))
     }
 
     /// Parses the next string, if there is one. Adjacent long strings are concatenated.
-    fn string(&mut self) -> Result<Option<String>, Fault> {
+    fn string(&mut self) -> Result<Option<String>, IonParseError> {
         if self.take("\"")? {
             return self.quoted("\"").map(Some);
         }
@@ -260,7 +266,7 @@ impl Values {
         Ok(text)
     }
 
-    fn quoted(&mut self, quote: &str) -> Result<String, Fault> {
+    fn quoted(&mut self, quote: &str) -> Result<String, IonParseError> {
         let mut bytes = Vec::new();
         while !self.take_here(quote)? {
             match self.0.byte()? {
@@ -268,14 +274,14 @@ impl Values {
                 Some(b'\\') => {
                     let escaped = self
                         .escaped()?
-                        .ok_or(Fault::Item("A string has an unknown escape"))?;
+                        .ok_or(IonParseError::Item("A string has an unknown escape"))?;
                     bytes.extend(escaped.encode_utf8(&mut [0; 4]).bytes());
                 }
                 Some(byte) if byte != b'\n' || quote == "'''" => bytes.push(byte),
-                _ => return Err(Fault::Item("A string is not terminated")),
+                _ => return Err(IonParseError::Item("A string is not terminated")),
             }
         }
-        String::from_utf8(bytes).map_err(|_| Fault::Item("A string is not UTF-8"))
+        String::from_utf8(bytes).map_err(|_| IonParseError::Item("A string is not UTF-8"))
     }
 
     fn escaped(&mut self) -> io::Result<Option<char>> {

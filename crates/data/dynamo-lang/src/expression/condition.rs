@@ -13,8 +13,8 @@ use super::condition_check;
 use super::kind::ExpressionKind;
 use super::paths::find;
 use super::placeholders::Placeholders;
-use super::tree::Comparator;
-use crate::{AttributeValue, Item, Path, ValidationError};
+use super::syntax_tree::Comparator;
+use crate::{AttributeValue, DocumentPath, Item, ValidationError};
 
 /// The parameter that a condition comes from; messages name it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,16 +38,16 @@ impl From<ConditionKind> for ExpressionKind {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Operand {
     /// The item's value at this path.
-    Path(Path),
+    Path(DocumentPath),
     /// A constant, by its index in the condition's values.
     Value(usize),
     /// The size of the item's value at this path.
-    Size(Path),
+    Size(DocumentPath),
 }
 
 /// A predicate in a DynamoDB condition expression, such as a comparison or a function call.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Test {
+pub(crate) enum ConditionPredicate {
     /// `a = b`.
     Compare(Comparator, Operand, Operand),
     /// `a BETWEEN b AND c`.
@@ -55,11 +55,11 @@ pub(crate) enum Test {
     /// `a IN (b, …)`.
     In(Operand, Vec<Operand>),
     /// `attribute_exists(a)`.
-    Exists(Path),
+    Exists(DocumentPath),
     /// `attribute_not_exists(a)`.
-    Missing(Path),
+    Missing(DocumentPath),
     /// `attribute_type(a, b)`; the type's name on the wire.
-    HasType(Path, String),
+    HasType(DocumentPath, String),
     /// `begins_with(a, b)`.
     BeginsWith(Operand, Operand),
     /// `contains(a, b)`.
@@ -68,9 +68,9 @@ pub(crate) enum Test {
 
 /// One instruction of a condition's postfix program.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Step {
+pub(crate) enum ConditionInstruction {
     /// Evaluates the predicate, and pushes its result onto the condition's stack of Booleans.
-    Test(Test),
+    Test(ConditionPredicate),
     /// `NOT`: negates the Boolean on top of the condition's stack.
     Not,
     /// `AND`: replaces the top two Booleans of the condition's stack with their conjunction.
@@ -82,7 +82,7 @@ pub(crate) enum Step {
 /// A parsed condition, ready to evaluate against any item.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Condition {
-    pub(crate) steps: Vec<Step>,
+    pub(crate) steps: Vec<ConditionInstruction>,
     pub(crate) values: Vec<AttributeValue>,
 }
 
@@ -107,10 +107,10 @@ impl Condition {
         let mut answers = Vec::new();
         for step in &self.steps {
             let answer = match step {
-                Step::Test(test) => self.ask(test, item),
-                Step::Not => !pop(&mut answers),
-                Step::And => pop(&mut answers) & pop(&mut answers),
-                Step::Or => pop(&mut answers) | pop(&mut answers),
+                ConditionInstruction::Test(test) => self.ask(test, item),
+                ConditionInstruction::Not => !pop(&mut answers),
+                ConditionInstruction::And => pop(&mut answers) & pop(&mut answers),
+                ConditionInstruction::Or => pop(&mut answers) | pop(&mut answers),
             };
             answers.push(answer);
         }
@@ -127,13 +127,19 @@ impl Condition {
     /// This condition AND the attribute exists.
     #[must_use]
     pub fn and_exists(self, attribute: &str) -> Condition {
-        self.joined(Test::Exists(Path::top(attribute)), Step::And)
+        self.joined(
+            ConditionPredicate::Exists(DocumentPath::top(attribute)),
+            ConditionInstruction::And,
+        )
     }
 
     /// This condition AND the attribute does not exist.
     #[must_use]
     pub fn and_missing(self, attribute: &str) -> Condition {
-        self.joined(Test::Missing(Path::top(attribute)), Step::And)
+        self.joined(
+            ConditionPredicate::Missing(DocumentPath::top(attribute)),
+            ConditionInstruction::And,
+        )
     }
 
     /// This condition OR the attribute does not exist.
@@ -142,12 +148,15 @@ impl Condition {
         if self.is_empty() {
             return self;
         }
-        self.joined(Test::Missing(Path::top(attribute)), Step::Or)
+        self.joined(
+            ConditionPredicate::Missing(DocumentPath::top(attribute)),
+            ConditionInstruction::Or,
+        )
     }
 
-    fn joined(mut self, test: Test, step: Step) -> Condition {
+    fn joined(mut self, test: ConditionPredicate, step: ConditionInstruction) -> Condition {
         let alone = self.steps.is_empty();
-        self.steps.push(Step::Test(test));
+        self.steps.push(ConditionInstruction::Test(test));
         if !alone {
             self.steps.push(step);
         }
@@ -155,10 +164,10 @@ impl Condition {
     }
 
     /// Every path that the condition reads, including duplicates.
-    pub fn attributes(&self) -> impl Iterator<Item = &Path> {
+    pub fn attributes(&self) -> impl Iterator<Item = &DocumentPath> {
         let mut paths = Vec::new();
         for step in &self.steps {
-            if let Step::Test(test) = step {
+            if let ConditionInstruction::Test(test) = step {
                 test.collect_paths(&mut paths);
             }
         }
@@ -183,11 +192,13 @@ impl Condition {
         }
     }
 
-    fn ask(&self, test: &Test, item: &Item) -> bool {
+    fn ask(&self, test: &ConditionPredicate, item: &Item) -> bool {
         let value = |operand| self.value(operand, item);
         match test {
-            Test::Compare(comparator, a, b) => compare(*comparator, value(a), value(b)),
-            Test::Between(a, low, high) => {
+            ConditionPredicate::Compare(comparator, a, b) => {
+                compare(*comparator, value(a), value(b))
+            }
+            ConditionPredicate::Between(a, low, high) => {
                 let Some(a) = value(a) else { return false };
                 let in_order = |x: &AttributeValue, y: &AttributeValue| {
                     order(x, y).is_some_and(Ordering::is_le)
@@ -195,14 +206,16 @@ impl Condition {
                 value(low).is_some_and(|low| in_order(&low, &a))
                     && value(high).is_some_and(|high| in_order(&a, &high))
             }
-            Test::In(a, operands) => {
+            ConditionPredicate::In(a, operands) => {
                 value(a).is_some_and(|a| operands.iter().any(|b| value(b).is_some_and(|b| a == b)))
             }
-            Test::Exists(path) => find(item, path).is_some(),
-            Test::Missing(path) => find(item, path).is_none(),
-            Test::HasType(path, name) => find(item, path).is_some_and(|v| v.type_name() == name),
-            Test::BeginsWith(a, b) => both(value(a), value(b), begins_with),
-            Test::Contains(a, b) => both(value(a), value(b), contains),
+            ConditionPredicate::Exists(path) => find(item, path).is_some(),
+            ConditionPredicate::Missing(path) => find(item, path).is_none(),
+            ConditionPredicate::HasType(path, name) => {
+                find(item, path).is_some_and(|v| v.type_name() == name)
+            }
+            ConditionPredicate::BeginsWith(a, b) => both(value(a), value(b), begins_with),
+            ConditionPredicate::Contains(a, b) => both(value(a), value(b), contains),
         }
     }
 
@@ -250,27 +263,31 @@ fn compare(
     }
 }
 
-impl Test {
-    fn collect_paths<'a>(&'a self, paths: &mut Vec<&'a Path>) {
+impl ConditionPredicate {
+    fn collect_paths<'a>(&'a self, paths: &mut Vec<&'a DocumentPath>) {
         let mut operand = |operand: &'a Operand| match operand {
             Operand::Path(path) | Operand::Size(path) => paths.push(path),
             Operand::Value(_) => {}
         };
         match self {
-            Test::Compare(_, a, b) | Test::BeginsWith(a, b) | Test::Contains(a, b) => {
+            ConditionPredicate::Compare(_, a, b)
+            | ConditionPredicate::BeginsWith(a, b)
+            | ConditionPredicate::Contains(a, b) => {
                 operand(a);
                 operand(b);
             }
-            Test::Between(a, low, high) => {
+            ConditionPredicate::Between(a, low, high) => {
                 operand(a);
                 operand(low);
                 operand(high);
             }
-            Test::In(a, operands) => {
+            ConditionPredicate::In(a, operands) => {
                 operand(a);
                 operands.iter().for_each(operand);
             }
-            Test::Exists(path) | Test::Missing(path) | Test::HasType(path, _) => paths.push(path),
+            ConditionPredicate::Exists(path)
+            | ConditionPredicate::Missing(path)
+            | ConditionPredicate::HasType(path, _) => paths.push(path),
         }
     }
 }

@@ -4,11 +4,11 @@
 //! with it. Must not know of text.
 
 use super::compare::{is_ordered, order, size};
-use super::condition::{Condition, Operand, Step, Test};
+use super::condition::{Condition, ConditionInstruction, ConditionPredicate, Operand};
 use super::paths::describe;
-use super::resolve::ValueTable;
-use super::tree::Comparator;
-use crate::{AttributeValue, Path};
+use super::resolve::ConstantTable;
+use super::syntax_tree::Comparator;
+use crate::{AttributeValue, DocumentPath};
 
 /// How many operands IN may have.
 const IN_OPERANDS_MAX: usize = 100;
@@ -17,12 +17,11 @@ const ANY_TYPE: &str = "{S,SS,N,NS,B,BS,BOOL,NULL,L,M,HD,DOUBLE,FLOAT,HDS,FS,DOU
 /// The types that `attribute_type` knows, in AWS's order.
 const TYPE_NAMES: [&str; 10] = ["B", "NULL", "SS", "BOOL", "L", "BS", "N", "NS", "S", "M"];
 
-/// Builder of a condition.
 #[derive(Debug, Default)]
 pub(crate) struct ConditionBuilder<'a> {
     /// The constants that the condition's operands refer to.
-    pub(crate) values: ValueTable<'a>,
-    steps: Vec<Step>,
+    pub(crate) values: ConstantTable<'a>,
+    steps: Vec<ConditionInstruction>,
 }
 
 impl ConditionBuilder<'_> {
@@ -35,13 +34,13 @@ impl ConditionBuilder<'_> {
     }
 
     /// Adds an AND, OR or NOT instruction, which combines or negates the preceding results.
-    pub(crate) fn join(&mut self, step: Step) {
+    pub(crate) fn join(&mut self, step: ConditionInstruction) {
         self.steps.push(step);
     }
 
     /// Appends a predicate to the condition that is being built, without validating its operands.
-    pub(crate) fn test(&mut self, test: Test) {
-        self.steps.push(Step::Test(test));
+    pub(crate) fn test(&mut self, test: ConditionPredicate) {
+        self.steps.push(ConditionInstruction::Test(test));
     }
 
     /// The operand's type, if it is statically known.
@@ -64,7 +63,7 @@ impl ConditionBuilder<'_> {
         if comparator.is_ordering() {
             self.check_types(comparator.text(), [&a, &b], is_ordered)?;
         }
-        self.test(Test::Compare(comparator, a, b));
+        self.test(ConditionPredicate::Compare(comparator, a, b));
         Ok(())
     }
 
@@ -77,7 +76,7 @@ impl ConditionBuilder<'_> {
         if let (Operand::Value(low), Operand::Value(high)) = (&low, &high) {
             check_bounds(self.values.get(*low), self.values.get(*high))?;
         }
-        self.test(Test::Between(a, low, high));
+        self.test(ConditionPredicate::Between(a, low, high));
         Ok(())
     }
 
@@ -90,7 +89,7 @@ impl ConditionBuilder<'_> {
             ));
         }
         check_distinct("IN", &a, &operands)?;
-        self.test(Test::In(a, operands));
+        self.test(ConditionPredicate::In(a, operands));
         Ok(())
     }
 
@@ -105,11 +104,11 @@ impl ConditionBuilder<'_> {
             ("begins_with", Some(second)) => {
                 check_distinct(name, &first, std::slice::from_ref(&second))?;
                 self.check_types(name, [&first, &second], |t| matches!(t, "S" | "B"))?;
-                Test::BeginsWith(first, second)
+                ConditionPredicate::BeginsWith(first, second)
             }
             ("contains", Some(second)) => {
                 check_distinct(name, &first, std::slice::from_ref(&second))?;
-                Test::Contains(first, second)
+                ConditionPredicate::Contains(first, second)
             }
             // AWS also accepts a constant as the first argument, although its guide says a path (ScyllaDB's tests against AWS).
             ("attribute_type", Some(second)) => match first {
@@ -119,11 +118,11 @@ impl ConditionBuilder<'_> {
                 }
                 other => {
                     let path = required_path(name, other)?;
-                    Test::HasType(path, self.type_named(&second)?)
+                    ConditionPredicate::HasType(path, self.type_named(&second)?)
                 }
             },
-            ("attribute_exists", _) => Test::Exists(required_path(name, first)?),
-            _ => Test::Missing(required_path(name, first)?),
+            ("attribute_exists", _) => ConditionPredicate::Exists(required_path(name, first)?),
+            _ => ConditionPredicate::Missing(required_path(name, first)?),
         };
         self.test(test);
         Ok(())
@@ -174,13 +173,13 @@ impl ConditionBuilder<'_> {
 }
 
 /// Builds a predicate that is always true or always false, by comparing a constant with itself.
-fn constant(holds: bool, id: usize) -> Test {
+fn constant(holds: bool, id: usize) -> ConditionPredicate {
     let comparator = if holds {
         Comparator::Eq
     } else {
         Comparator::Ne
     };
-    Test::Compare(comparator, Operand::Value(id), Operand::Value(id))
+    ConditionPredicate::Compare(comparator, Operand::Value(id), Operand::Value(id))
 }
 
 /// Rejects a predicate whose two operands are the same path, since its result would be constant.
@@ -194,7 +193,7 @@ fn check_distinct(operator: &str, first: &Operand, rest: &[Operand]) -> Result<(
     }
 }
 
-fn required_path(function: &str, operand: Operand) -> Result<Path, String> {
+fn required_path(function: &str, operand: Operand) -> Result<DocumentPath, String> {
     match operand {
         Operand::Path(path) => Ok(path),
         _ => Err(path_required(function)),

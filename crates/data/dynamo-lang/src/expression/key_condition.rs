@@ -4,13 +4,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::condition::{Condition, Operand, Step, Test};
+use super::condition::{Condition, ConditionInstruction, ConditionPredicate, Operand};
 use super::condition_check;
 use super::kind::ExpressionKind;
-use super::parser::Parser;
+use super::parser::ExpressionParser;
 use super::placeholders::Placeholders;
-use super::tree::{Comparator, Node, NodeId};
-use crate::{AttributeValue, Path, ValidationError};
+use super::syntax_tree::{Comparator, SyntaxNode, SyntaxNodeId};
+use crate::{AttributeValue, DocumentPath, ValidationError};
 
 /// The condition on the last sort key attribute.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -123,7 +123,7 @@ fn missing(name: &str) -> ValidationError {
     ValidationError::new(format!("Query condition missed key schema element: {name}"))
 }
 
-type BoundRanges = (
+type BoundSortConditions = (
     Vec<(String, AttributeValue)>,
     Option<(String, SortCondition)>,
 );
@@ -131,7 +131,7 @@ type BoundRanges = (
 /// Conditions must cover a prefix of the sort key attributes, and only the last may be other than equality.
 fn bind_ranges(
     mut ranges: Vec<(&String, Option<SortCondition>)>,
-) -> Result<BoundRanges, ValidationError> {
+) -> Result<BoundSortConditions, ValidationError> {
     while ranges
         .last()
         .is_some_and(|(_, condition)| condition.is_none())
@@ -168,14 +168,14 @@ pub(crate) fn parse_unbound(
 ) -> Result<Vec<(String, SortCondition)>, ValidationError> {
     let kind = ExpressionKind::KeyCondition;
     kind.check_size(text)?;
-    let mut parser = Parser::new(text);
+    let mut parser = ExpressionParser::new(text);
     let root = parser.condition().map_err(|what| kind.error(what))?;
     let condition = condition_check::check(&parser, kind, root, placeholders)
         .map_err(|what| kind.error(what))?;
     check_operators(&parser, root)?;
     let mut conditions: Vec<(String, SortCondition)> = Vec::new();
     for step in &condition.steps {
-        if let Step::Test(test) = step {
+        if let ConditionInstruction::Test(test) = step {
             let (name, sort) = sort_condition(test, &condition)?;
             if conditions.iter().any(|(known, _)| *known == name) {
                 return Err(
@@ -189,23 +189,26 @@ pub(crate) fn parse_unbound(
 }
 
 /// Rejects all operators but AND and the comparisons that are valid in a key condition, outermost first.
-fn check_operators(parser: &Parser<'_>, root: NodeId) -> Result<(), ValidationError> {
+fn check_operators(
+    parser: &ExpressionParser<'_>,
+    root: SyntaxNodeId,
+) -> Result<(), ValidationError> {
     let mut waiting = vec![root];
     while let Some(id) = waiting.pop() {
         let refused = match parser.tree.node(id) {
-            Node::And(left, right) => {
+            SyntaxNode::And(left, right) => {
                 waiting.extend([*right, *left]);
                 continue;
             }
-            Node::Paren(inner) => {
+            SyntaxNode::Paren(inner) => {
                 waiting.push(*inner);
                 continue;
             }
-            Node::Or(..) => "OR",
-            Node::Not(_) => "NOT",
-            Node::In(..) => "IN",
-            Node::Compare(Comparator::Ne, ..) => "<>",
-            Node::Call(name, _) => match parser.tokens.text_of(*name) {
+            SyntaxNode::Or(..) => "OR",
+            SyntaxNode::Not(_) => "NOT",
+            SyntaxNode::In(..) => "IN",
+            SyntaxNode::Compare(Comparator::Ne, ..) => "<>",
+            SyntaxNode::Call(name, _) => match parser.tokens.text_of(*name) {
                 "begins_with" => continue,
                 other => other,
             },
@@ -226,11 +229,11 @@ fn invalid(what: &str) -> ValidationError {
 
 /// Converts one comparison of a key condition expression to its attribute's name and the condition on that attribute.
 fn sort_condition(
-    test: &Test,
+    test: &ConditionPredicate,
     condition: &Condition,
 ) -> Result<(String, SortCondition), ValidationError> {
     match test {
-        Test::Compare(comparator, a, b) => {
+        ConditionPredicate::Compare(comparator, a, b) => {
             let (name, values) = attribute_and_values(&[a, b], condition)?;
             let first_is_path = matches!(a, Operand::Path(_));
             let comparator = if first_is_path {
@@ -248,13 +251,13 @@ fn sort_condition(
             };
             Ok((name, sort))
         }
-        Test::Between(a, low, high) => {
+        ConditionPredicate::Between(a, low, high) => {
             check_first("BETWEEN", a)?;
             let (name, values) = attribute_and_values(&[a, low, high], condition)?;
             let [low, high] = values.try_into().map_err(|_| no_attribute())?;
             Ok((name, SortCondition::Between(low, high)))
         }
-        Test::BeginsWith(a, b) => {
+        ConditionPredicate::BeginsWith(a, b) => {
             check_first("begins_with", a)?;
             let (name, values) = attribute_and_values(&[a, b], condition)?;
             let [value] = values.try_into().map_err(|_| no_attribute())?;
@@ -301,7 +304,7 @@ fn attribute_and_values(
     Ok((name.ok_or_else(no_attribute)?, values))
 }
 
-fn attribute(path: &Path) -> Result<String, ValidationError> {
+fn attribute(path: &DocumentPath) -> Result<String, ValidationError> {
     if path.steps.is_empty() {
         return Ok(path.attribute.clone());
     }

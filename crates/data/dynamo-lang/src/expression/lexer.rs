@@ -3,7 +3,6 @@
 //! Owns which characters make a name, a placeholder or an operator, and what a syntax error says. Must not know the
 //! grammar.
 
-/// The kind of a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TokenKind {
     /// A bare name.
@@ -17,7 +16,7 @@ pub(crate) enum TokenKind {
     /// A word of the grammar, in any case.
     Keyword(Keyword),
     /// An operator or punctuation.
-    Symbol(Symbol),
+    Symbol(OperatorSymbol),
     /// A character that begins no token.
     Unknown,
     /// The end of the text.
@@ -49,7 +48,7 @@ pub(crate) enum Keyword {
 
 /// Operators and punctuation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Symbol {
+pub(crate) enum OperatorSymbol {
     /// `=`.
     Equal,
     /// `<>`.
@@ -93,21 +92,21 @@ const KEYWORDS: [(&str, Keyword); 9] = [
 ];
 
 /// The lexer's symbols. Longer ones come before their prefixes, so that the longest matches.
-const SYMBOLS: [(&str, Symbol); 14] = [
-    ("<>", Symbol::NotEqual),
-    ("<=", Symbol::LessEqual),
-    (">=", Symbol::GreaterEqual),
-    ("=", Symbol::Equal),
-    ("<", Symbol::Less),
-    (">", Symbol::Greater),
-    ("(", Symbol::Open),
-    (")", Symbol::Close),
-    ("[", Symbol::OpenBracket),
-    ("]", Symbol::CloseBracket),
-    (",", Symbol::Comma),
-    (".", Symbol::Dot),
-    ("+", Symbol::Plus),
-    ("-", Symbol::Minus),
+const SYMBOLS: [(&str, OperatorSymbol); 14] = [
+    ("<>", OperatorSymbol::NotEqual),
+    ("<=", OperatorSymbol::LessEqual),
+    (">=", OperatorSymbol::GreaterEqual),
+    ("=", OperatorSymbol::Equal),
+    ("<", OperatorSymbol::Less),
+    (">", OperatorSymbol::Greater),
+    ("(", OperatorSymbol::Open),
+    (")", OperatorSymbol::Close),
+    ("[", OperatorSymbol::OpenBracket),
+    ("]", OperatorSymbol::CloseBracket),
+    (",", OperatorSymbol::Comma),
+    (".", OperatorSymbol::Dot),
+    ("+", OperatorSymbol::Plus),
+    ("-", OperatorSymbol::Minus),
 ];
 
 /// A token and the bytes it covers.
@@ -123,14 +122,14 @@ pub(crate) struct Token {
 
 /// A text and its tokens, the last of which is `End`.
 #[derive(Debug)]
-pub(crate) struct Tokens<'a> {
+pub(crate) struct TokenizedExpression<'a> {
     text: &'a str,
     tokens: Vec<Token>,
 }
 
-impl<'a> Tokens<'a> {
+impl<'a> TokenizedExpression<'a> {
     /// Tokenizes `text`. Never fails.
-    pub(crate) fn of(text: &'a str) -> Tokens<'a> {
+    pub(crate) fn of(text: &'a str) -> TokenizedExpression<'a> {
         let mut tokens = Vec::new();
         let mut at = 0;
         while let Some(first) = text[at..].chars().next() {
@@ -152,7 +151,7 @@ impl<'a> Tokens<'a> {
             start: text.len(),
             end: text.len(),
         });
-        Tokens { text, tokens }
+        TokenizedExpression { text, tokens }
     }
 
     /// The token at `index`; beyond the last one, the last one.

@@ -10,18 +10,18 @@ mod condition_check;
 mod key_condition;
 mod kind;
 mod lexer;
+mod lexical_checks;
 mod parser;
 mod paths;
 mod placeholders;
 mod projection;
 mod reserved;
 mod resolve;
-mod tree;
+mod syntax_tree;
 mod update;
 mod update_apply;
 mod update_check;
 mod update_size;
-mod words;
 
 #[cfg(test)]
 mod tests;
@@ -29,11 +29,11 @@ mod tests;
 pub(crate) use tests::values;
 
 pub(crate) use compare::order;
-pub(crate) use condition::{Operand, Step, Test};
+pub(crate) use condition::{ConditionInstruction, ConditionPredicate, Operand};
 pub(crate) use condition_builder::ConditionBuilder;
 pub(crate) use paths::{check_clashes, find};
-pub(crate) use tree::{Arithmetic, Comparator};
-pub(crate) use update::{Action, ValueStep};
+pub(crate) use syntax_tree::{ArithmeticOperator, Comparator};
+pub(crate) use update::{SetValueInstruction, UpdateExpressionAction};
 
 pub use condition::{Condition, ConditionKind};
 pub use key_condition::{KeyCondition, SortCondition};
@@ -41,4 +41,4 @@ pub use kind::EXPRESSION_BYTES_MAX;
 pub use paths::check_scalar_keys;
 pub use placeholders::Placeholders;
 pub use projection::Projection;
-pub use update::{Update, Updated};
+pub use update::{ParsedUpdate, UpdatedItem};

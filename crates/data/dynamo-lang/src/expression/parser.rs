@@ -3,57 +3,58 @@
 //! Owns the grammar of conditions and of the values that SET assigns. One pass with an explicit stack: parentheses may
 //! hold a condition or an operand, and which of them is known only when they close. Must not know names' meaning.
 
-use super::lexer::{Keyword, Symbol, TokenKind, Tokens};
-use super::tree::{Arithmetic, Comparator, Node, NodeId, RawStep, Tree};
+use super::lexer::{Keyword, OperatorSymbol, TokenKind, TokenizedExpression};
+use super::syntax_tree::{
+    ArithmeticOperator, Comparator, RawPathStep, SyntaxNode, SyntaxNodeId, SyntaxTree,
+};
 
 /// An open construct on the parser's stack, waiting for its last operand.
 #[derive(Debug)]
-enum Frame {
+enum ParserFrame {
     /// An open `(`, and whether it may contain only an operand and no condition.
     Paren { operand_only: bool },
     /// An unclosed function call `name(`, with the arguments that are already parsed.
-    Call(usize, Vec<NodeId>),
+    Call(usize, Vec<SyntaxNodeId>),
     /// `a IN (` and the operands before the last comma.
-    In(NodeId, Vec<NodeId>),
+    In(SyntaxNodeId, Vec<SyntaxNodeId>),
     /// A comparison such as `a =` that still needs its right operand.
-    Compare(Comparator, NodeId),
+    Compare(Comparator, SyntaxNodeId),
     /// An `a BETWEEN` that still needs its lower bound.
-    BetweenLow(NodeId),
+    BetweenLow(SyntaxNodeId),
     /// An `a BETWEEN b AND` that still needs its upper bound.
-    BetweenHigh(NodeId, NodeId),
+    BetweenHigh(SyntaxNodeId, SyntaxNodeId),
     /// A sum or difference such as `a +` that still needs its right operand.
-    Arithmetic(Arithmetic, NodeId),
+    Arithmetic(ArithmeticOperator, SyntaxNodeId),
     /// `NOT`.
     Not,
     /// An `a AND` that still needs its right condition.
-    And(NodeId),
+    And(SyntaxNodeId),
     /// An `a OR` that still needs its right condition.
-    Or(NodeId),
+    Or(SyntaxNodeId),
 }
 
 /// The grammar production being parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Goal {
+enum GrammarProduction {
     Condition,
     SetValue,
 }
 
-/// The parser of one expression.
 #[derive(Debug)]
-pub(crate) struct Parser<'a> {
+pub(crate) struct ExpressionParser<'a> {
     /// The tokens of the expression that is being parsed.
-    pub(crate) tokens: Tokens<'a>,
+    pub(crate) tokens: TokenizedExpression<'a>,
     /// The syntax tree's nodes that are parsed so far.
-    pub(crate) tree: Tree,
+    pub(crate) tree: SyntaxTree,
     at: usize,
 }
 
-impl<'a> Parser<'a> {
+impl<'a> ExpressionParser<'a> {
     /// Begins at the text's start.
-    pub(crate) fn new(text: &'a str) -> Parser<'a> {
-        Parser {
-            tokens: Tokens::of(text),
-            tree: Tree::default(),
+    pub(crate) fn new(text: &'a str) -> ExpressionParser<'a> {
+        ExpressionParser {
+            tokens: TokenizedExpression::of(text),
+            tree: SyntaxTree::default(),
             at: 0,
         }
     }
@@ -70,14 +71,14 @@ impl<'a> Parser<'a> {
     }
 
     /// Consumes the symbol if it is next.
-    pub(crate) fn take(&mut self, symbol: Symbol) -> bool {
+    pub(crate) fn take(&mut self, symbol: OperatorSymbol) -> bool {
         let found = self.peek() == TokenKind::Symbol(symbol);
         self.at += usize::from(found);
         found
     }
 
     /// Consumes the symbol, or returns a syntax error.
-    pub(crate) fn expect(&mut self, symbol: Symbol) -> Result<(), String> {
+    pub(crate) fn expect(&mut self, symbol: OperatorSymbol) -> Result<(), String> {
         if self.take(symbol) {
             Ok(())
         } else {
@@ -109,84 +110,89 @@ impl<'a> Parser<'a> {
     }
 
     /// `name.name[1]`.
-    pub(crate) fn path(&mut self) -> Result<Vec<RawStep>, String> {
+    pub(crate) fn path(&mut self) -> Result<Vec<RawPathStep>, String> {
         let mut steps = vec![self.path_name()?];
         loop {
-            if self.take(Symbol::Dot) {
+            if self.take(OperatorSymbol::Dot) {
                 steps.push(self.path_name()?);
-            } else if self.take(Symbol::OpenBracket) {
+            } else if self.take(OperatorSymbol::OpenBracket) {
                 if self.peek() != TokenKind::Digits {
                     return Err(self.syntax_error());
                 }
-                steps.push(RawStep::Index(self.advance()));
-                self.expect(Symbol::CloseBracket)?;
+                steps.push(RawPathStep::Index(self.advance()));
+                self.expect(OperatorSymbol::CloseBracket)?;
             } else {
                 return Ok(steps);
             }
         }
     }
 
-    fn path_name(&mut self) -> Result<RawStep, String> {
+    fn path_name(&mut self) -> Result<RawPathStep, String> {
         match self.peek() {
-            TokenKind::Name => Ok(RawStep::Name(self.advance())),
-            TokenKind::NamePlaceholder => Ok(RawStep::Placeholder(self.advance())),
+            TokenKind::Name => Ok(RawPathStep::Name(self.advance())),
+            TokenKind::NamePlaceholder => Ok(RawPathStep::Placeholder(self.advance())),
             _ => Err(self.syntax_error()),
         }
     }
 
     /// Parses the entire text as a condition.
-    pub(crate) fn condition(&mut self) -> Result<NodeId, String> {
-        let root = self.parse(Goal::Condition)?;
+    pub(crate) fn condition(&mut self) -> Result<SyntaxNodeId, String> {
+        let root = self.parse(GrammarProduction::Condition)?;
         self.expect_end()?;
         Ok(root)
     }
 
     /// Parses the right side of a SET: an operand, or a sum or difference of two, which may be parenthesized.
-    pub(crate) fn set_value(&mut self) -> Result<NodeId, String> {
-        self.parse(Goal::SetValue)
+    pub(crate) fn set_value(&mut self) -> Result<SyntaxNodeId, String> {
+        self.parse(GrammarProduction::SetValue)
     }
 
-    fn parse(&mut self, goal: Goal) -> Result<NodeId, String> {
+    fn parse(&mut self, goal: GrammarProduction) -> Result<SyntaxNodeId, String> {
         let mut frames = Vec::new();
         loop {
             let mut term = self.term(goal, &mut frames)?;
             loop {
                 match self.after(goal, &mut frames, term)? {
-                    After::Term(reduced) => term = reduced,
-                    After::Expect => break,
-                    After::Done => return Ok(term),
+                    NextParseStep::Term(reduced) => term = reduced,
+                    NextParseStep::Expect => break,
+                    NextParseStep::Done => return Ok(term),
                 }
             }
         }
     }
 
     /// Parses through the next path, value or similar term. Constructs that open before it are pushed onto the stack.
-    fn term(&mut self, goal: Goal, frames: &mut Vec<Frame>) -> Result<NodeId, String> {
+    fn term(
+        &mut self,
+        goal: GrammarProduction,
+        frames: &mut Vec<ParserFrame>,
+    ) -> Result<SyntaxNodeId, String> {
         loop {
             let operand_only = operand_only(goal, frames.last());
             match self.peek() {
-                TokenKind::Symbol(Symbol::Open) => {
+                TokenKind::Symbol(OperatorSymbol::Open) => {
                     self.advance();
-                    frames.push(Frame::Paren { operand_only });
+                    frames.push(ParserFrame::Paren { operand_only });
                 }
                 TokenKind::Keyword(Keyword::Not) if !operand_only => {
                     self.advance();
-                    frames.push(Frame::Not);
+                    frames.push(ParserFrame::Not);
                 }
                 TokenKind::ValuePlaceholder => {
                     let token = self.advance();
-                    return Ok(self.tree.add(Node::Value(token)));
+                    return Ok(self.tree.add(SyntaxNode::Value(token)));
                 }
                 TokenKind::Name
-                    if self.tokens.get(self.at + 1).kind == TokenKind::Symbol(Symbol::Open) =>
+                    if self.tokens.get(self.at + 1).kind
+                        == TokenKind::Symbol(OperatorSymbol::Open) =>
                 {
                     let name = self.advance();
                     self.advance();
-                    frames.push(Frame::Call(name, Vec::new()));
+                    frames.push(ParserFrame::Call(name, Vec::new()));
                 }
                 _ => {
                     let path = self.path()?;
-                    return Ok(self.tree.add(Node::Path(path)));
+                    return Ok(self.tree.add(SyntaxNode::Path(path)));
                 }
             }
         }
@@ -195,54 +201,60 @@ impl<'a> Parser<'a> {
     /// Decides from the next token how to continue after `term`.
     fn after(
         &mut self,
-        goal: Goal,
-        frames: &mut Vec<Frame>,
-        term: NodeId,
-    ) -> Result<After, String> {
+        goal: GrammarProduction,
+        frames: &mut Vec<ParserFrame>,
+        term: SyntaxNodeId,
+    ) -> Result<NextParseStep, String> {
         match frames.pop() {
-            Some(Frame::Compare(comparator, left)) => {
-                Ok(self.reduce(Node::Compare(comparator, left, term)))
+            Some(ParserFrame::Compare(comparator, left)) => {
+                Ok(self.reduce(SyntaxNode::Compare(comparator, left, term)))
             }
-            Some(Frame::BetweenHigh(left, low)) => Ok(self.reduce(Node::Between(left, low, term))),
-            Some(Frame::Arithmetic(sign, left)) => {
-                Ok(self.reduce(Node::Arithmetic(sign, left, term)))
+            Some(ParserFrame::BetweenHigh(left, low)) => {
+                Ok(self.reduce(SyntaxNode::Between(left, low, term)))
             }
-            Some(Frame::BetweenLow(left)) => {
+            Some(ParserFrame::Arithmetic(sign, left)) => {
+                Ok(self.reduce(SyntaxNode::Arithmetic(sign, left, term)))
+            }
+            Some(ParserFrame::BetweenLow(left)) => {
                 if self.peek() != TokenKind::Keyword(Keyword::And) {
                     return Err(self.syntax_error());
                 }
                 self.advance();
-                frames.push(Frame::BetweenHigh(left, term));
-                Ok(After::Expect)
+                frames.push(ParserFrame::BetweenHigh(left, term));
+                Ok(NextParseStep::Expect)
             }
-            Some(Frame::Call(name, mut arguments)) => {
+            Some(ParserFrame::Call(name, mut arguments)) => {
                 arguments.push(term);
-                if self.take(Symbol::Comma) {
-                    frames.push(Frame::Call(name, arguments));
-                    return Ok(After::Expect);
+                if self.take(OperatorSymbol::Comma) {
+                    frames.push(ParserFrame::Call(name, arguments));
+                    return Ok(NextParseStep::Expect);
                 }
-                self.expect(Symbol::Close)?;
-                Ok(self.reduce(Node::Call(name, arguments)))
+                self.expect(OperatorSymbol::Close)?;
+                Ok(self.reduce(SyntaxNode::Call(name, arguments)))
             }
-            Some(Frame::In(left, mut operands)) => {
+            Some(ParserFrame::In(left, mut operands)) => {
                 operands.push(term);
-                if self.take(Symbol::Comma) {
-                    frames.push(Frame::In(left, operands));
-                    return Ok(After::Expect);
+                if self.take(OperatorSymbol::Comma) {
+                    frames.push(ParserFrame::In(left, operands));
+                    return Ok(NextParseStep::Expect);
                 }
-                self.expect(Symbol::Close)?;
-                Ok(self.reduce(Node::In(left, operands)))
+                self.expect(OperatorSymbol::Close)?;
+                Ok(self.reduce(SyntaxNode::In(left, operands)))
             }
-            Some(Frame::Paren { operand_only: true }) => self.after_operand(frames, term),
-            None if goal == Goal::SetValue => self.after_set_value(frames, term),
+            Some(ParserFrame::Paren { operand_only: true }) => self.after_operand(frames, term),
+            None if goal == GrammarProduction::SetValue => self.after_set_value(frames, term),
             frame => self.after_condition(frames, frame, term),
         }
     }
 
     /// Continues parsing after `term`, inside parentheses that may hold an operand but no condition. If the parentheses enclose the
     /// whole value of a SET action, they may also hold a sum or difference.
-    fn after_operand(&mut self, frames: &mut Vec<Frame>, term: NodeId) -> Result<After, String> {
-        if self.take(Symbol::Close) {
+    fn after_operand(
+        &mut self,
+        frames: &mut Vec<ParserFrame>,
+        term: SyntaxNodeId,
+    ) -> Result<NextParseStep, String> {
+        if self.take(OperatorSymbol::Close) {
             return self.close(term);
         }
         if frames.is_empty()
@@ -250,29 +262,33 @@ impl<'a> Parser<'a> {
             && self.tree.is_operand(term)
         {
             self.advance();
-            frames.push(Frame::Paren { operand_only: true });
-            frames.push(Frame::Arithmetic(sign, term));
-            return Ok(After::Expect);
+            frames.push(ParserFrame::Paren { operand_only: true });
+            frames.push(ParserFrame::Arithmetic(sign, term));
+            return Ok(NextParseStep::Expect);
         }
         Err(self.syntax_error())
     }
 
-    fn after_set_value(&mut self, frames: &mut Vec<Frame>, term: NodeId) -> Result<After, String> {
+    fn after_set_value(
+        &mut self,
+        frames: &mut Vec<ParserFrame>,
+        term: SyntaxNodeId,
+    ) -> Result<NextParseStep, String> {
         match self.sign() {
             Some(sign) if self.tree.is_operand(term) => {
                 self.advance();
-                frames.push(Frame::Arithmetic(sign, term));
-                Ok(After::Expect)
+                frames.push(ParserFrame::Arithmetic(sign, term));
+                Ok(NextParseStep::Expect)
             }
             Some(_) => Err(self.syntax_error()),
-            None => Ok(After::Done),
+            None => Ok(NextParseStep::Done),
         }
     }
 
-    fn sign(&self) -> Option<Arithmetic> {
+    fn sign(&self) -> Option<ArithmeticOperator> {
         match self.peek() {
-            TokenKind::Symbol(Symbol::Plus) => Some(Arithmetic::Plus),
-            TokenKind::Symbol(Symbol::Minus) => Some(Arithmetic::Minus),
+            TokenKind::Symbol(OperatorSymbol::Plus) => Some(ArithmeticOperator::Plus),
+            TokenKind::Symbol(OperatorSymbol::Minus) => Some(ArithmeticOperator::Minus),
             _ => None,
         }
     }
@@ -280,10 +296,10 @@ impl<'a> Parser<'a> {
     /// Continues after a `term` in a position that allows a condition. `frame` is its enclosing construct, popped from the stack.
     fn after_condition(
         &mut self,
-        frames: &mut Vec<Frame>,
-        frame: Option<Frame>,
-        term: NodeId,
-    ) -> Result<After, String> {
+        frames: &mut Vec<ParserFrame>,
+        frame: Option<ParserFrame>,
+        term: SyntaxNodeId,
+    ) -> Result<NextParseStep, String> {
         let next = self.peek();
         if self.tree.is_operand(term)
             && let Some(opened) = comparison(next, term)
@@ -291,62 +307,64 @@ impl<'a> Parser<'a> {
             frames.extend(frame);
             frames.push(opened);
             self.advance();
-            if matches!(frames.last(), Some(Frame::In(..))) {
-                self.expect(Symbol::Open)?;
+            if matches!(frames.last(), Some(ParserFrame::In(..))) {
+                self.expect(OperatorSymbol::Open)?;
             }
-            return Ok(After::Expect);
+            return Ok(NextParseStep::Expect);
         }
         if !self.tree.is_condition(term) {
             // A bare operand stands where a condition is expected. That is valid only if a closing parenthesis comes next, as in
             // `(a) = b`.
             return match frame {
-                Some(Frame::Paren { .. }) if self.take(Symbol::Close) => self.close(term),
+                Some(ParserFrame::Paren { .. }) if self.take(OperatorSymbol::Close) => {
+                    self.close(term)
+                }
                 _ => Err(self.syntax_error()),
             };
         }
         match (frame, next) {
-            (Some(Frame::Not), _) => Ok(self.reduce(Node::Not(term))),
-            (Some(Frame::And(left)), _) => Ok(self.reduce(Node::And(left, term))),
+            (Some(ParserFrame::Not), _) => Ok(self.reduce(SyntaxNode::Not(term))),
+            (Some(ParserFrame::And(left)), _) => Ok(self.reduce(SyntaxNode::And(left, term))),
             (frame, TokenKind::Keyword(Keyword::And)) => {
                 frames.extend(frame);
-                frames.push(Frame::And(term));
+                frames.push(ParserFrame::And(term));
                 self.advance();
-                Ok(After::Expect)
+                Ok(NextParseStep::Expect)
             }
-            (Some(Frame::Or(left)), _) => Ok(self.reduce(Node::Or(left, term))),
+            (Some(ParserFrame::Or(left)), _) => Ok(self.reduce(SyntaxNode::Or(left, term))),
             (frame, TokenKind::Keyword(Keyword::Or)) => {
                 frames.extend(frame);
-                frames.push(Frame::Or(term));
+                frames.push(ParserFrame::Or(term));
                 self.advance();
-                Ok(After::Expect)
+                Ok(NextParseStep::Expect)
             }
-            (Some(Frame::Paren { .. }), TokenKind::Symbol(Symbol::Close)) => {
+            (Some(ParserFrame::Paren { .. }), TokenKind::Symbol(OperatorSymbol::Close)) => {
                 self.advance();
                 self.close(term)
             }
-            (None, TokenKind::End) => Ok(After::Done),
+            (None, TokenKind::End) => Ok(NextParseStep::Done),
             _ => Err(self.syntax_error()),
         }
     }
 
     /// Handles the closing parenthesis after `term`. Redundant double parentheses are rejected here, before any later syntax
     /// error.
-    fn close(&mut self, term: NodeId) -> Result<After, String> {
-        if matches!(self.tree.node(term), Node::Paren(_)) {
+    fn close(&mut self, term: SyntaxNodeId) -> Result<NextParseStep, String> {
+        if matches!(self.tree.node(term), SyntaxNode::Paren(_)) {
             return Err("The expression has redundant parentheses;".to_owned());
         }
-        Ok(self.reduce(Node::Paren(term)))
+        Ok(self.reduce(SyntaxNode::Paren(term)))
     }
 
-    fn reduce(&mut self, node: Node) -> After {
-        After::Term(self.tree.add(node))
+    fn reduce(&mut self, node: SyntaxNode) -> NextParseStep {
+        NextParseStep::Term(self.tree.add(node))
     }
 }
 
 /// The parser's next step after a term.
-enum After {
+enum NextParseStep {
     /// The parser has combined the term with its enclosing construct into this syntax tree node.
-    Term(NodeId),
+    Term(SyntaxNodeId),
     /// The parser must read another term next.
     Expect,
     /// The term is the complete expression.
@@ -354,28 +372,28 @@ enum After {
 }
 
 /// Whether the innermost open construct accepts only an operand, and no condition.
-fn operand_only(goal: Goal, frame: Option<&Frame>) -> bool {
+fn operand_only(goal: GrammarProduction, frame: Option<&ParserFrame>) -> bool {
     match frame {
-        None => goal == Goal::SetValue,
-        Some(Frame::Paren { operand_only }) => *operand_only,
-        Some(Frame::Not | Frame::And(_) | Frame::Or(_)) => false,
+        None => goal == GrammarProduction::SetValue,
+        Some(ParserFrame::Paren { operand_only }) => *operand_only,
+        Some(ParserFrame::Not | ParserFrame::And(_) | ParserFrame::Or(_)) => false,
         Some(_) => true,
     }
 }
 
 /// Returns the parser's stack frame for the comparison that `token` begins, with `left` as its left operand. None if `token` is no
 /// comparison operator.
-fn comparison(token: TokenKind, left: NodeId) -> Option<Frame> {
+fn comparison(token: TokenKind, left: SyntaxNodeId) -> Option<ParserFrame> {
     let comparator = match token {
-        TokenKind::Keyword(Keyword::Between) => return Some(Frame::BetweenLow(left)),
-        TokenKind::Keyword(Keyword::In) => return Some(Frame::In(left, Vec::new())),
-        TokenKind::Symbol(Symbol::Equal) => Comparator::Eq,
-        TokenKind::Symbol(Symbol::NotEqual) => Comparator::Ne,
-        TokenKind::Symbol(Symbol::Less) => Comparator::Lt,
-        TokenKind::Symbol(Symbol::LessEqual) => Comparator::Le,
-        TokenKind::Symbol(Symbol::Greater) => Comparator::Gt,
-        TokenKind::Symbol(Symbol::GreaterEqual) => Comparator::Ge,
+        TokenKind::Keyword(Keyword::Between) => return Some(ParserFrame::BetweenLow(left)),
+        TokenKind::Keyword(Keyword::In) => return Some(ParserFrame::In(left, Vec::new())),
+        TokenKind::Symbol(OperatorSymbol::Equal) => Comparator::Eq,
+        TokenKind::Symbol(OperatorSymbol::NotEqual) => Comparator::Ne,
+        TokenKind::Symbol(OperatorSymbol::Less) => Comparator::Lt,
+        TokenKind::Symbol(OperatorSymbol::LessEqual) => Comparator::Le,
+        TokenKind::Symbol(OperatorSymbol::Greater) => Comparator::Gt,
+        TokenKind::Symbol(OperatorSymbol::GreaterEqual) => Comparator::Ge,
         _ => return None,
     };
-    Some(Frame::Compare(comparator, left))
+    Some(ParserFrame::Compare(comparator, left))
 }

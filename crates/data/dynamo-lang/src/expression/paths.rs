@@ -4,10 +4,10 @@
 
 use std::cmp::Ordering;
 
-use crate::{AttributeValue, Item, Path, PathStep, ValidationError};
+use crate::{AttributeValue, DocumentPath, Item, PathStep, ValidationError};
 
 /// The value at `path`, if any.
-pub(crate) fn find<'a>(item: &'a Item, path: &Path) -> Option<&'a AttributeValue> {
+pub(crate) fn find<'a>(item: &'a Item, path: &DocumentPath) -> Option<&'a AttributeValue> {
     let start = item.get(&path.attribute)?;
     path.steps.iter().try_fold(start, step_into)
 }
@@ -25,7 +25,7 @@ pub(crate) fn step_into<'a>(
 }
 
 /// Formats a document path for DynamoDB's error messages: `a.b[1]` becomes `[a, b, [1]]`.
-pub(crate) fn describe(path: &Path) -> String {
+pub(crate) fn describe(path: &DocumentPath) -> String {
     let mut text = format!("[{}", path.attribute);
     for step in &path.steps {
         match step {
@@ -43,7 +43,7 @@ pub(crate) fn describe(path: &Path) -> String {
 /// # Errors
 /// "Key attributes must be scalars; …".
 pub fn check_scalar_keys<'a>(
-    paths: impl IntoIterator<Item = &'a Path>,
+    paths: impl IntoIterator<Item = &'a DocumentPath>,
     kind_of_key: impl Fn(&str) -> Option<&'static str>,
 ) -> Result<(), ValidationError> {
     let mut nested = paths.into_iter().filter(|path| !path.steps.is_empty());
@@ -57,31 +57,31 @@ pub fn check_scalar_keys<'a>(
 
 /// Why two paths are incompatible in one update or projection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Clash {
+enum PathConflict {
     /// The paths are equal, or one is a prefix of the other.
     Overlap,
     /// One path uses an attribute as a map, and the other uses it as a list.
     Conflict,
 }
 
-fn clash(one: &Path, two: &Path) -> Option<Clash> {
+fn clash(one: &DocumentPath, two: &DocumentPath) -> Option<PathConflict> {
     if one.attribute != two.attribute {
         return None;
     }
     for (a, b) in one.steps.iter().zip(&two.steps) {
         match (a, b) {
             (PathStep::Field(_), PathStep::Index(_)) | (PathStep::Index(_), PathStep::Field(_)) => {
-                return Some(Clash::Conflict);
+                return Some(PathConflict::Conflict);
             }
             _ if a != b => return None,
             _ => {}
         }
     }
-    Some(Clash::Overlap)
+    Some(PathConflict::Overlap)
 }
 
 /// Rejects a set of document paths if two of them overlap or conflict.
-pub(crate) fn check_clashes(paths: &[&Path]) -> Result<(), String> {
+pub(crate) fn check_clashes(paths: &[&DocumentPath]) -> Result<(), String> {
     let mut sorted = paths.to_vec();
     sorted.sort_unstable_by(|a, b| order(a, b));
     // Fast check: if any paths clash, two adjacent ones in sorted order do. Only then search for the pair to report.
@@ -94,8 +94,8 @@ pub(crate) fn check_clashes(paths: &[&Path]) -> Result<(), String> {
     for (later, two) in paths.iter().enumerate() {
         for one in &paths[..later] {
             let word = match clash(one, two) {
-                Some(Clash::Overlap) => "overlap",
-                Some(Clash::Conflict) => "conflict",
+                Some(PathConflict::Overlap) => "overlap",
+                Some(PathConflict::Conflict) => "conflict",
                 None => continue,
             };
             return Err(format!(
@@ -108,6 +108,6 @@ pub(crate) fn check_clashes(paths: &[&Path]) -> Result<(), String> {
     Ok(())
 }
 
-fn order(one: &Path, two: &Path) -> Ordering {
+fn order(one: &DocumentPath, two: &DocumentPath) -> Ordering {
     (&one.attribute, &one.steps).cmp(&(&two.attribute, &two.steps))
 }

@@ -7,18 +7,18 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::kind::ExpressionKind;
-use super::lexer::Symbol;
-use super::parser::Parser;
+use super::lexer::OperatorSymbol;
+use super::lexical_checks::check_path;
+use super::parser::ExpressionParser;
 use super::paths::{check_clashes, step_into};
 use super::placeholders::Placeholders;
 use super::resolve::resolve_path;
-use super::words::check_path;
-use crate::{AttributeValue, Item, Path, PathStep, ValidationError};
+use crate::{AttributeValue, DocumentPath, Item, PathStep, ValidationError};
 
 /// The projected paths. None is a prefix of another.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Projection {
-    paths: Vec<Path>,
+    paths: Vec<DocumentPath>,
 }
 
 impl Projection {
@@ -39,13 +39,13 @@ impl Projection {
 
     /// A projection onto `paths`, of which none may be a prefix of another.
     #[must_use]
-    pub fn of(paths: Vec<Path>) -> Projection {
+    pub fn of(paths: Vec<DocumentPath>) -> Projection {
         Projection { paths }
     }
 
     /// The document paths that the projection selects.
     #[must_use]
-    pub fn paths(&self) -> &[Path] {
+    pub fn paths(&self) -> &[DocumentPath] {
         &self.paths
     }
 
@@ -62,7 +62,7 @@ impl Projection {
     /// Extracts the paths from `item`, keeping their enclosing maps and lists. Lists keep only the selected elements, in order.
     #[must_use]
     pub fn project(&self, item: &Item) -> Item {
-        let mut picked: BTreeMap<&str, Picked<'_>> = BTreeMap::new();
+        let mut picked: BTreeMap<&str, ProjectedValue<'_>> = BTreeMap::new();
         for path in &self.paths {
             let Some(value) = item.get(&path.attribute) else {
                 continue;
@@ -81,10 +81,10 @@ impl Projection {
     }
 }
 
-fn parse_paths(text: &str, placeholders: &mut Placeholders) -> Result<Vec<Path>, String> {
-    let mut parser = Parser::new(text);
+fn parse_paths(text: &str, placeholders: &mut Placeholders) -> Result<Vec<DocumentPath>, String> {
+    let mut parser = ExpressionParser::new(text);
     let mut raw = vec![parser.path()?];
-    while parser.take(Symbol::Comma) {
+    while parser.take(OperatorSymbol::Comma) {
         raw.push(parser.path()?);
     }
     parser.expect_end()?;
@@ -105,57 +105,60 @@ fn find_from<'a>(value: &'a AttributeValue, steps: &[PathStep]) -> Option<&'a At
 
 /// The selected parts of one value. Its depth is bounded by the maximum path depth.
 #[derive(Debug, Default)]
-enum Picked<'a> {
+enum ProjectedValue<'a> {
     #[default]
     Nothing,
     Whole(&'a AttributeValue),
-    Members(BTreeMap<&'a str, Picked<'a>>),
-    Elements(BTreeMap<usize, Picked<'a>>),
+    Members(BTreeMap<&'a str, ProjectedValue<'a>>),
+    Elements(BTreeMap<usize, ProjectedValue<'a>>),
 }
 
-impl<'a> Picked<'a> {
+impl<'a> ProjectedValue<'a> {
     /// Adds the part of `value` at the path `steps` to the selection.
     fn add(&mut self, value: &'a AttributeValue, steps: &'a [PathStep]) {
         let Some((step, rest)) = steps.split_first() else {
-            *self = Picked::Whole(value);
+            *self = ProjectedValue::Whole(value);
             return;
         };
         let Some(inner) = step_into(value, step) else {
             return;
         };
         match (step, self) {
-            (_, Picked::Whole(_)) => {}
-            (PathStep::Field(name), Picked::Members(members)) => {
+            (_, ProjectedValue::Whole(_)) => {}
+            (PathStep::Field(name), ProjectedValue::Members(members)) => {
                 members.entry(name).or_default().add(inner, rest);
             }
-            (PathStep::Index(index), Picked::Elements(elements)) => {
+            (PathStep::Index(index), ProjectedValue::Elements(elements)) => {
                 elements.entry(*index).or_default().add(inner, rest);
             }
             (PathStep::Field(name), picked) => {
-                let mut members: BTreeMap<&str, Picked<'_>> = BTreeMap::new();
+                let mut members: BTreeMap<&str, ProjectedValue<'_>> = BTreeMap::new();
                 members.entry(name).or_default().add(inner, rest);
-                *picked = Picked::Members(members);
+                *picked = ProjectedValue::Members(members);
             }
             (PathStep::Index(index), picked) => {
-                let mut elements: BTreeMap<usize, Picked<'_>> = BTreeMap::new();
+                let mut elements: BTreeMap<usize, ProjectedValue<'_>> = BTreeMap::new();
                 elements.entry(*index).or_default().add(inner, rest);
-                *picked = Picked::Elements(elements);
+                *picked = ProjectedValue::Elements(elements);
             }
         }
     }
 
     fn build(self) -> Option<AttributeValue> {
         match self {
-            Picked::Nothing => None,
-            Picked::Whole(value) => Some(value.clone()),
-            Picked::Members(members) => Some(AttributeValue::M(
+            ProjectedValue::Nothing => None,
+            ProjectedValue::Whole(value) => Some(value.clone()),
+            ProjectedValue::Members(members) => Some(AttributeValue::M(
                 members
                     .into_iter()
                     .filter_map(|(name, picked)| Some((name.to_owned(), picked.build()?)))
                     .collect(),
             )),
-            Picked::Elements(elements) => Some(AttributeValue::L(
-                elements.into_values().filter_map(Picked::build).collect(),
+            ProjectedValue::Elements(elements) => Some(AttributeValue::L(
+                elements
+                    .into_values()
+                    .filter_map(ProjectedValue::build)
+                    .collect(),
             )),
         }
     }

@@ -4,22 +4,22 @@
 
 use std::collections::BTreeMap;
 
-use super::lexer::Tokens;
+use super::lexer::TokenizedExpression;
 use super::placeholders::Placeholders;
-use super::tree::RawStep;
-use crate::{AttributeValue, Path, PathStep};
+use super::syntax_tree::RawPathStep;
+use crate::{AttributeValue, DocumentPath, PathStep};
 
 /// How deep into a document a path may go, its attribute counted.
 const PATH_DEPTH_MAX: usize = 32;
 
 /// An expression's constants, each stored once however often its placeholder occurs.
 #[derive(Debug, Default)]
-pub(crate) struct ValueTable<'a> {
+pub(crate) struct ConstantTable<'a> {
     values: Vec<AttributeValue>,
     by_placeholder: BTreeMap<&'a str, usize>,
 }
 
-impl<'a> ValueTable<'a> {
+impl<'a> ConstantTable<'a> {
     /// Resolves a `:value` placeholder, and returns the value's index in the table.
     pub(crate) fn resolve(
         &mut self,
@@ -53,16 +53,16 @@ impl<'a> ValueTable<'a> {
 
 /// Builds a document path from parsed steps, resolving `#name` placeholders.
 pub(crate) fn resolve_path(
-    tokens: &Tokens<'_>,
-    steps: &[RawStep],
+    tokens: &TokenizedExpression<'_>,
+    steps: &[RawPathStep],
     placeholders: &mut Placeholders,
-) -> Result<Path, String> {
-    let mut path = Path::top(String::new());
+) -> Result<DocumentPath, String> {
+    let mut path = DocumentPath::top(String::new());
     for (number, step) in steps.iter().enumerate() {
         let name = match *step {
-            RawStep::Name(token) => tokens.text_of(token).to_owned(),
-            RawStep::Placeholder(token) => placeholders.name(tokens.text_of(token))?,
-            RawStep::Index(token) => {
+            RawPathStep::Name(token) => tokens.text_of(token).to_owned(),
+            RawPathStep::Placeholder(token) => placeholders.name(tokens.text_of(token))?,
+            RawPathStep::Index(token) => {
                 let index = tokens.text_of(token).parse().unwrap_or(usize::MAX);
                 path.steps.push(PathStep::Index(index));
                 continue;

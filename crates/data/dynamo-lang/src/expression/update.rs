@@ -5,55 +5,54 @@
 use serde::{Deserialize, Serialize};
 
 use super::placeholders::Placeholders;
-use super::tree::Arithmetic;
+use super::syntax_tree::ArithmeticOperator;
 use super::{update_apply, update_check, update_size};
-use crate::{AttributeValue, Item, Path, ValidationError};
+use crate::{AttributeValue, DocumentPath, Item, ValidationError};
 
 /// One postfix instruction in computing the value that SET assigns.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum ValueStep {
+pub(crate) enum SetValueInstruction {
     /// A constant, by its index in the update's values.
     Value(usize),
     /// The item's value at this path.
-    Path(Path),
+    Path(DocumentPath),
     /// `if_not_exists(path, …)`: the item's value at the path, or else the value on top of the stack.
-    IfNotExists(Path),
+    IfNotExists(DocumentPath),
     /// `list_append(…, …)` of the top two values on the stack.
     ListAppend,
     /// The sum or difference of the top two values on the stack.
-    Arithmetic(Arithmetic),
+    Arithmetic(ArithmeticOperator),
 }
 
-/// One action of an update expression.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Action {
+pub(crate) enum UpdateExpressionAction {
     /// `SET path = …`.
-    Set(Path, Vec<ValueStep>),
+    Set(DocumentPath, Vec<SetValueInstruction>),
     /// `REMOVE path`.
-    Remove(Path),
+    Remove(DocumentPath),
     /// `ADD path :value`, with the value's index.
-    Add(Path, usize),
+    Add(DocumentPath, usize),
     /// `DELETE path :value`, with the value's index.
-    Delete(Path, usize),
+    Delete(DocumentPath, usize),
 }
 
-impl Action {
+impl UpdateExpressionAction {
     /// The path that the action changes.
-    pub(crate) fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &DocumentPath {
         match self {
-            Action::Set(path, _)
-            | Action::Remove(path)
-            | Action::Add(path, _)
-            | Action::Delete(path, _) => path,
+            UpdateExpressionAction::Set(path, _)
+            | UpdateExpressionAction::Remove(path)
+            | UpdateExpressionAction::Add(path, _)
+            | UpdateExpressionAction::Delete(path, _) => path,
         }
     }
 }
 
 /// An update, ready to be applied to any item.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Update {
+pub struct ParsedUpdate {
     /// The actions in source order. Their paths do not overlap.
-    pub(crate) actions: Vec<Action>,
+    pub(crate) actions: Vec<UpdateExpressionAction>,
     pub(crate) values: Vec<AttributeValue>,
     /// Whether errors use the wording of the legacy `AttributeUpdates`.
     pub(crate) legacy: bool,
@@ -61,7 +60,7 @@ pub struct Update {
 
 /// The result of applying a DynamoDB update expression to an item.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Updated {
+pub struct UpdatedItem {
     /// The item after the update.
     pub item: Item,
     /// Whether the item exists after the update. An update that only removes or deletes does not create a missing item.
@@ -72,12 +71,15 @@ pub struct Updated {
     pub updated_new: Option<Item>,
 }
 
-impl Update {
+impl ParsedUpdate {
     /// Parses and checks `text`.
     ///
     /// # Errors
     /// When AWS refuses it; the message begins "Invalid UpdateExpression: ".
-    pub fn parse(text: &str, placeholders: &mut Placeholders) -> Result<Update, ValidationError> {
+    pub fn parse(
+        text: &str,
+        placeholders: &mut Placeholders,
+    ) -> Result<ParsedUpdate, ValidationError> {
         update_check::parse(text, placeholders)
     }
 
@@ -86,7 +88,7 @@ impl Update {
     ///
     /// # Errors
     /// When an attribute that the update needs is missing or has the wrong type.
-    pub fn apply(&self, old: Option<&Item>, key: &Item) -> Result<Updated, ValidationError> {
+    pub fn apply(&self, old: Option<&Item>, key: &Item) -> Result<UpdatedItem, ValidationError> {
         update_apply::apply(self, old, key)
     }
 
@@ -97,18 +99,18 @@ impl Update {
     }
 
     /// The document paths that the update changes, in the order of its expression.
-    pub fn touched(&self) -> impl Iterator<Item = &Path> {
-        self.actions.iter().map(Action::path)
+    pub fn touched(&self) -> impl Iterator<Item = &DocumentPath> {
+        self.actions.iter().map(UpdateExpressionAction::path)
     }
 
     /// Every document path that the update changes or reads.
-    pub fn attributes(&self) -> impl Iterator<Item = &Path> {
+    pub fn attributes(&self) -> impl Iterator<Item = &DocumentPath> {
         let read = self.actions.iter().flat_map(|action| match action {
-            Action::Set(_, steps) => steps.as_slice(),
+            UpdateExpressionAction::Set(_, steps) => steps.as_slice(),
             _ => &[],
         });
         self.touched().chain(read.filter_map(|step| match step {
-            ValueStep::Path(path) | ValueStep::IfNotExists(path) => Some(path),
+            SetValueInstruction::Path(path) | SetValueInstruction::IfNotExists(path) => Some(path),
             _ => None,
         }))
     }

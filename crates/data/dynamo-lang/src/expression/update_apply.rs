@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 
 use super::paths::{find, step_into};
 use super::projection::Projection;
-use super::tree::Arithmetic;
-use super::update::{Action, Update, Updated, ValueStep};
-use crate::{AttributeValue, Item, Path, PathStep, ValidationError};
+use super::syntax_tree::ArithmeticOperator;
+use super::update::{ParsedUpdate, SetValueInstruction, UpdateExpressionAction, UpdatedItem};
+use crate::{AttributeValue, DocumentPath, Item, PathStep, ValidationError};
 
 /// An error that only evaluation against an item can find.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Fault {
+enum UpdateEvalError {
     /// An operand has the wrong type.
     Type,
     /// An operand's path does not exist in the item.
@@ -22,25 +22,25 @@ enum Fault {
     Number(String),
 }
 
-impl Fault {
+impl UpdateEvalError {
     fn error(self, legacy: bool) -> ValidationError {
         ValidationError::new(match self {
-            Fault::Type if legacy => "Type mismatch for attribute to update".to_owned(),
-            Fault::Type => {
+            UpdateEvalError::Type if legacy => "Type mismatch for attribute to update".to_owned(),
+            UpdateEvalError::Type => {
                 "An operand in the update expression has an incorrect data type".to_owned()
             }
-            Fault::Absent => {
+            UpdateEvalError::Absent => {
                 "The provided expression refers to an attribute that does not exist in the item"
                     .to_owned()
             }
-            Fault::Number(message) => message,
+            UpdateEvalError::Number(message) => message,
         })
     }
 }
 
 /// The change to one document path that results from evaluating one action of an update expression.
 #[derive(Debug)]
-enum Write {
+enum PathWrite {
     Put(AttributeValue),
     Remove,
     Nothing,
@@ -48,35 +48,35 @@ enum Write {
 
 /// Applies an update expression to the item `old`. For a missing item, it starts from the attributes in `key`.
 pub(crate) fn apply(
-    update: &Update,
+    update: &ParsedUpdate,
     old: Option<&Item>,
     key: &Item,
-) -> Result<Updated, ValidationError> {
+) -> Result<UpdatedItem, ValidationError> {
     let before = old.unwrap_or(key);
     if old.is_none() && !makes_item(update) {
         // The item does not exist, and the update only removes things. AWS accepts that, even with an invalid document path.
-        return Ok(Updated {
+        return Ok(UpdatedItem {
             item: key.clone(),
-            ..Updated::default()
+            ..UpdatedItem::default()
         });
     }
     if update
         .actions
         .iter()
-        .any(|action| parent_of(before, action.path()) == Parent::Wrong)
+        .any(|action| parent_of(before, action.path()) == ParentPathStatus::Wrong)
     {
         return Err(invalid_path());
     }
-    let writes: Vec<Result<Write, Fault>> = update
+    let writes: Vec<Result<PathWrite, UpdateEvalError>> = update
         .actions
         .iter()
         .map(|action| work_out(update, action, before))
         .collect();
     if writes
         .iter()
-        .any(|write| write.as_ref().err() == Some(&Fault::Type))
+        .any(|write| write.as_ref().err() == Some(&UpdateEvalError::Type))
     {
-        return Err(Fault::Type.error(update.legacy));
+        return Err(UpdateEvalError::Type.error(update.legacy));
     }
     check_sections(update, before, &writes)?;
     let mut puts = Vec::with_capacity(writes.len());
@@ -100,9 +100,9 @@ fn invalid_path() -> ValidationError {
 /// Returns the first error of an update expression, checking its clauses from last to first. Within a clause, unwritable paths are
 /// reported before missing attributes.
 fn check_sections(
-    update: &Update,
+    update: &ParsedUpdate,
     before: &Item,
-    writes: &[Result<Write, Fault>],
+    writes: &[Result<PathWrite, UpdateEvalError>],
 ) -> Result<(), ValidationError> {
     let mut end = update.actions.len();
     while end > 0 {
@@ -112,14 +112,14 @@ fn check_sections(
             .rposition(|action| std::mem::discriminant(action) != kind)
             .map_or(0, |last_other| last_other + 1);
         let mut section = update.actions[start..end].iter();
-        if section.any(|action| parent_of(before, action.path()) != Parent::Ready) {
+        if section.any(|action| parent_of(before, action.path()) != ParentPathStatus::Ready) {
             return Err(invalid_path());
         }
         if writes[start..end]
             .iter()
-            .any(|write| write.as_ref().err() == Some(&Fault::Absent))
+            .any(|write| write.as_ref().err() == Some(&UpdateEvalError::Absent))
         {
-            return Err(Fault::Absent.error(update.legacy));
+            return Err(UpdateEvalError::Absent.error(update.legacy));
         }
         end = start;
     }
@@ -128,7 +128,7 @@ fn check_sections(
 
 /// Whether the parent of a document path exists, so that a value can be written there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Parent {
+enum ParentPathStatus {
     /// The path's parent exists and has the right type.
     Ready,
     /// The map or list that should contain the path's last step does not exist in the item.
@@ -137,75 +137,86 @@ enum Parent {
     Wrong,
 }
 
-fn parent_of(item: &Item, path: &Path) -> Parent {
+fn parent_of(item: &Item, path: &DocumentPath) -> ParentPathStatus {
     let Some((last, before)) = path.steps.split_last() else {
-        return Parent::Ready;
+        return ParentPathStatus::Ready;
     };
     let parent = item
         .get(&path.attribute)
         .and_then(|value| before.iter().try_fold(value, step_into));
     match (parent, last) {
-        (None, _) => Parent::Absent,
+        (None, _) => ParentPathStatus::Absent,
         (Some(AttributeValue::M(_)), PathStep::Field(_))
-        | (Some(AttributeValue::L(_)), PathStep::Index(_)) => Parent::Ready,
-        (Some(_), _) => Parent::Wrong,
+        | (Some(AttributeValue::L(_)), PathStep::Index(_)) => ParentPathStatus::Ready,
+        (Some(_), _) => ParentPathStatus::Wrong,
     }
 }
 
-fn work_out(update: &Update, action: &Action, before: &Item) -> Result<Write, Fault> {
+fn work_out(
+    update: &ParsedUpdate,
+    action: &UpdateExpressionAction,
+    before: &Item,
+) -> Result<PathWrite, UpdateEvalError> {
     match action {
-        Action::Set(_, steps) => evaluate(update, steps, before).map(Write::Put),
-        Action::Remove(_) => Ok(Write::Remove),
-        Action::Add(path, id) => {
+        UpdateExpressionAction::Set(_, steps) => {
+            evaluate(update, steps, before).map(PathWrite::Put)
+        }
+        UpdateExpressionAction::Remove(_) => Ok(PathWrite::Remove),
+        UpdateExpressionAction::Add(path, id) => {
             let value = value_of(update, *id)?;
             match find(before, path) {
-                None => Ok(Write::Put(value.clone())),
+                None => Ok(PathWrite::Put(value.clone())),
                 Some(AttributeValue::L(old)) if update.legacy => append(old, value),
-                Some(old) => add(old, value).map(Write::Put),
+                Some(old) => add(old, value).map(PathWrite::Put),
             }
         }
-        Action::Delete(path, id) => match find(before, path) {
-            None => Ok(Write::Nothing),
+        UpdateExpressionAction::Delete(path, id) => match find(before, path) {
+            None => Ok(PathWrite::Nothing),
             Some(old) => {
                 let left = subtract(old, value_of(update, *id)?)?;
-                Ok(left.map_or(Write::Remove, Write::Put))
+                Ok(left.map_or(PathWrite::Remove, PathWrite::Put))
             }
         },
     }
 }
 
 /// Looks up one of the update's constants by index. A parsed update has every constant that it refers to.
-fn value_of(update: &Update, id: usize) -> Result<&AttributeValue, Fault> {
-    update.values.get(id).ok_or(Fault::Absent)
+fn value_of(update: &ParsedUpdate, id: usize) -> Result<&AttributeValue, UpdateEvalError> {
+    update.values.get(id).ok_or(UpdateEvalError::Absent)
 }
 
 /// Appends a list to a list, as `ADD` does in the legacy `AttributeUpdates`.
-fn append(old: &[AttributeValue], value: &AttributeValue) -> Result<Write, Fault> {
+fn append(old: &[AttributeValue], value: &AttributeValue) -> Result<PathWrite, UpdateEvalError> {
     match value {
-        AttributeValue::L(more) => Ok(Write::Put(AttributeValue::L([old, more].concat()))),
-        _ => Err(Fault::Type),
+        AttributeValue::L(more) => Ok(PathWrite::Put(AttributeValue::L([old, more].concat()))),
+        _ => Err(UpdateEvalError::Type),
     }
 }
 
 /// The sum of two numbers, or all elements of two sets.
-fn add(old: &AttributeValue, value: &AttributeValue) -> Result<AttributeValue, Fault> {
+fn add(old: &AttributeValue, value: &AttributeValue) -> Result<AttributeValue, UpdateEvalError> {
     match (old, value) {
-        (AttributeValue::N(_), AttributeValue::N(_)) => arithmetic(Arithmetic::Plus, old, value),
+        (AttributeValue::N(_), AttributeValue::N(_)) => {
+            arithmetic(ArithmeticOperator::Plus, old, value)
+        }
         _ => union(old, value),
     }
 }
 
-fn union(old: &AttributeValue, value: &AttributeValue) -> Result<AttributeValue, Fault> {
+fn union(old: &AttributeValue, value: &AttributeValue) -> Result<AttributeValue, UpdateEvalError> {
     match (old, value) {
         (AttributeValue::SS(a), AttributeValue::SS(b)) => Ok(AttributeValue::SS(a | b)),
         (AttributeValue::NS(a), AttributeValue::NS(b)) => Ok(AttributeValue::NS(a | b)),
         (AttributeValue::BS(a), AttributeValue::BS(b)) => Ok(AttributeValue::BS(a | b)),
-        _ => Err(Fault::Type),
+        _ => Err(UpdateEvalError::Type),
     }
 }
 
 /// The elements of `old` that `value` lacks; `None` if there are none, as no set is empty.
-fn subtract(old: &AttributeValue, value: &AttributeValue) -> Result<Option<AttributeValue>, Fault> {
+fn subtract(
+    old: &AttributeValue,
+    value: &AttributeValue,
+) -> Result<Option<AttributeValue>, UpdateEvalError> {
     match (old, value) {
         (AttributeValue::SS(a), AttributeValue::SS(b)) => Ok(Some(a - b)
             .filter(|left| !left.is_empty())
@@ -216,76 +227,80 @@ fn subtract(old: &AttributeValue, value: &AttributeValue) -> Result<Option<Attri
         (AttributeValue::BS(a), AttributeValue::BS(b)) => Ok(Some(a - b)
             .filter(|left| !left.is_empty())
             .map(AttributeValue::BS)),
-        _ => Err(Fault::Type),
+        _ => Err(UpdateEvalError::Type),
     }
 }
 
 fn arithmetic(
-    sign: Arithmetic,
+    sign: ArithmeticOperator,
     left: &AttributeValue,
     right: &AttributeValue,
-) -> Result<AttributeValue, Fault> {
+) -> Result<AttributeValue, UpdateEvalError> {
     let (AttributeValue::N(left), AttributeValue::N(right)) = (left, right) else {
-        return Err(Fault::Type);
+        return Err(UpdateEvalError::Type);
     };
     let result = match sign {
-        Arithmetic::Plus => left.checked_add(right),
-        Arithmetic::Minus => left.checked_sub(right),
+        ArithmeticOperator::Plus => left.checked_add(right),
+        ArithmeticOperator::Minus => left.checked_sub(right),
     };
     result
         .map(AttributeValue::N)
-        .map_err(|fault| Fault::Number(fault.to_string()))
+        .map_err(|fault| UpdateEvalError::Number(fault.to_string()))
 }
 
-type Worked = Result<AttributeValue, Fault>;
+type ValueResult = Result<AttributeValue, UpdateEvalError>;
 
 /// Computes the value that SET assigns. Errors go on the stack like values, because `if_not_exists` may discard them.
-fn evaluate(update: &Update, steps: &[ValueStep], before: &Item) -> Worked {
-    let mut stack: Vec<Worked> = Vec::new();
+fn evaluate(update: &ParsedUpdate, steps: &[SetValueInstruction], before: &Item) -> ValueResult {
+    let mut stack: Vec<ValueResult> = Vec::new();
     for step in steps {
         let value = match step {
-            ValueStep::Value(id) => value_of(update, *id).cloned(),
-            ValueStep::Path(path) => find(before, path).cloned().ok_or(Fault::Absent),
-            ValueStep::IfNotExists(path) => {
+            SetValueInstruction::Value(id) => value_of(update, *id).cloned(),
+            SetValueInstruction::Path(path) => {
+                find(before, path).cloned().ok_or(UpdateEvalError::Absent)
+            }
+            SetValueInstruction::IfNotExists(path) => {
                 let default = pop(&mut stack);
                 find(before, path).map_or(default, |found| Ok(found.clone()))
             }
-            ValueStep::ListAppend => {
-                two(&mut stack, is_list, |first, second| match (first, second) {
+            SetValueInstruction::ListAppend => {
+                combine_operands(&mut stack, is_list, |first, second| match (first, second) {
                     (AttributeValue::L(mut first), AttributeValue::L(second)) => {
                         first.extend(second);
                         Ok(AttributeValue::L(first))
                     }
-                    _ => Err(Fault::Type),
+                    _ => Err(UpdateEvalError::Type),
                 })
             }
-            ValueStep::Arithmetic(sign) => two(&mut stack, is_number, |left, right| {
-                arithmetic(*sign, &left, &right)
-            }),
+            SetValueInstruction::Arithmetic(sign) => {
+                combine_operands(&mut stack, is_number, |left, right| {
+                    arithmetic(*sign, &left, &right)
+                })
+            }
         };
         stack.push(value);
     }
     pop(&mut stack)
 }
 
-fn pop(stack: &mut Vec<Worked>) -> Worked {
-    stack.pop().unwrap_or(Err(Fault::Absent))
+fn pop(stack: &mut Vec<ValueResult>) -> ValueResult {
+    stack.pop().unwrap_or(Err(UpdateEvalError::Absent))
 }
 
 /// Pops two operands and combines them. An error in the first operand takes precedence.
-fn two(
-    stack: &mut Vec<Worked>,
+fn combine_operands(
+    stack: &mut Vec<ValueResult>,
     is_right: fn(&AttributeValue) -> bool,
-    combine: impl FnOnce(AttributeValue, AttributeValue) -> Worked,
-) -> Worked {
+    combine: impl FnOnce(AttributeValue, AttributeValue) -> ValueResult,
+) -> ValueResult {
     let second = pop(stack);
     let first = pop(stack)?;
     if !is_right(&first) {
-        return Err(Fault::Type);
+        return Err(UpdateEvalError::Type);
     }
     let second = second?;
     if !is_right(&second) {
-        return Err(Fault::Type);
+        return Err(UpdateEvalError::Type);
     }
     combine(first, second)
 }
@@ -307,13 +322,13 @@ struct ListWrites {
 
 /// Applies all writes to the item. Lists come last, the longest paths first, so that a removal shifts no element that is still to
 /// be written.
-fn write_all(item: &mut Item, writes: Vec<(&Path, Write)>) {
+fn write_all(item: &mut Item, writes: Vec<(&DocumentPath, PathWrite)>) {
     let mut lists: BTreeMap<(&str, &[PathStep]), ListWrites> = BTreeMap::new();
     for (path, write) in writes {
         let value = match write {
-            Write::Nothing => continue,
-            Write::Put(value) => Some(value),
-            Write::Remove => None,
+            PathWrite::Nothing => continue,
+            PathWrite::Put(value) => Some(value),
+            PathWrite::Remove => None,
         };
         match path.steps.split_last() {
             None => put(item, &path.attribute, value),
@@ -381,16 +396,21 @@ fn find_mut<'a>(
 }
 
 /// Whether this update creates the item if that does not exist. It does if it has a SET or ADD action, or no action at all.
-fn makes_item(update: &Update) -> bool {
-    let puts = |action: &Action| matches!(action, Action::Set(..) | Action::Add(..));
+fn makes_item(update: &ParsedUpdate) -> bool {
+    let puts = |action: &UpdateExpressionAction| {
+        matches!(
+            action,
+            UpdateExpressionAction::Set(..) | UpdateExpressionAction::Add(..)
+        )
+    };
     update.actions.is_empty() || update.actions.iter().any(puts)
 }
 
-fn report(update: &Update, old: Option<&Item>, item: Item) -> Updated {
-    let paths: Vec<Path> = update.touched().cloned().collect();
+fn report(update: &ParsedUpdate, old: Option<&Item>, item: Item) -> UpdatedItem {
+    let paths: Vec<DocumentPath> = update.touched().cloned().collect();
     let projection = Projection::of(paths);
     let found = |item: &Item| Some(projection.project(item)).filter(|found| !found.is_empty());
-    Updated {
+    UpdatedItem {
         stored: true,
         updated_old: old.and_then(found),
         updated_new: found(&item),

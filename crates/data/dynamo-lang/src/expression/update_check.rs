@@ -1,93 +1,93 @@
-//! Parses and validates an update expression, and converts it to an `Update`.
+//! Parses and validates an update expression, and converts it to an `ParsedUpdate`.
 //!
 //! Owns the expression's grammar and the order of its checks, which is AWS's. Lexical checks come first, clause by clause, and then
 //! the paths that are changed. Names and values come last, from the last action back to the first. Must not know any item.
 
 use super::condition_builder::{path_required, type_error};
 use super::kind::ExpressionKind;
-use super::lexer::{Keyword, Symbol, TokenKind};
-use super::parser::Parser;
+use super::lexer::{Keyword, OperatorSymbol, TokenKind};
+use super::lexical_checks::{check_nodes, check_operand_count, check_operators, check_path};
+use super::parser::ExpressionParser;
 use super::paths::{check_clashes, describe};
 use super::placeholders::Placeholders;
-use super::resolve::{ValueTable, resolve_path};
-use super::tree::{Node, NodeId, RawStep};
-use super::update::{Action, Update, ValueStep};
-use super::words::{check_nodes, check_operand_count, check_operators, check_path};
-use crate::{AttributeValue, Path, ValidationError};
+use super::resolve::{ConstantTable, resolve_path};
+use super::syntax_tree::{RawPathStep, SyntaxNode, SyntaxNodeId};
+use super::update::{ParsedUpdate, SetValueInstruction, UpdateExpressionAction};
+use crate::{AttributeValue, DocumentPath, ValidationError};
 
 /// The four clauses of an update: SET, REMOVE, ADD and DELETE.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Section {
+enum UpdateClause {
     Set,
     Remove,
     Add,
     Delete,
 }
 
-impl Section {
+impl UpdateClause {
     fn name(self) -> &'static str {
         match self {
-            Section::Set => "SET",
-            Section::Remove => "REMOVE",
-            Section::Add => "ADD",
-            Section::Delete => "DELETE",
+            UpdateClause::Set => "SET",
+            UpdateClause::Remove => "REMOVE",
+            UpdateClause::Add => "ADD",
+            UpdateClause::Delete => "DELETE",
         }
     }
 }
 
 /// An action's right-hand side, before placeholders are resolved.
 #[derive(Debug)]
-enum RawValue {
+enum RawActionValue {
     Nothing,
     /// The token index of a `:value` placeholder.
     Placeholder(usize),
     /// The range of syntax tree nodes of a SET value: the first node, and the root, which is the last.
-    Nodes(NodeId, NodeId),
+    Nodes(SyntaxNodeId, SyntaxNodeId),
 }
 
 #[derive(Debug)]
-struct RawAction {
-    section: Section,
+struct RawUpdateAction {
+    section: UpdateClause,
     /// The position of the action's clause in the update expression, which tells a repeated SET clause from the first.
     occurrence: usize,
-    path: Vec<RawStep>,
-    value: RawValue,
+    path: Vec<RawPathStep>,
+    value: RawActionValue,
 }
 
 /// Parses and validates an update expression.
 pub(crate) fn parse(
     text: &str,
     placeholders: &mut Placeholders,
-) -> Result<Update, ValidationError> {
+) -> Result<ParsedUpdate, ValidationError> {
     let kind = ExpressionKind::Update;
     kind.check_size(text)?;
-    let mut parser = Parser::new(text);
+    let mut parser = ExpressionParser::new(text);
     let actions = parse_sections(&mut parser).map_err(|what| kind.error(what))?;
     check(&parser, &actions, placeholders).map_err(|what| kind.error(what))
 }
 
-fn parse_sections(parser: &mut Parser<'_>) -> Result<Vec<RawAction>, String> {
+fn parse_sections(parser: &mut ExpressionParser<'_>) -> Result<Vec<RawUpdateAction>, String> {
     let mut actions = Vec::new();
     let mut occurrence = 0;
     loop {
         let section = match parser.peek() {
-            TokenKind::Keyword(Keyword::Set) => Section::Set,
-            TokenKind::Keyword(Keyword::Remove) => Section::Remove,
-            TokenKind::Keyword(Keyword::Add) => Section::Add,
-            TokenKind::Keyword(Keyword::Delete) => Section::Delete,
+            TokenKind::Keyword(Keyword::Set) => UpdateClause::Set,
+            TokenKind::Keyword(Keyword::Remove) => UpdateClause::Remove,
+            TokenKind::Keyword(Keyword::Add) => UpdateClause::Add,
+            TokenKind::Keyword(Keyword::Delete) => UpdateClause::Delete,
             _ => return Err(parser.syntax_error()),
         };
         parser.advance();
         loop {
             let path = parser.path()?;
             let value = parse_value(parser, section)?;
-            actions.push(RawAction {
+            actions.push(RawUpdateAction {
                 section,
                 occurrence,
                 path,
                 value,
             });
-            if !parser.take(Symbol::Comma) {
+            if !parser.take(OperatorSymbol::Comma) {
                 break;
             }
         }
@@ -98,23 +98,28 @@ fn parse_sections(parser: &mut Parser<'_>) -> Result<Vec<RawAction>, String> {
     }
 }
 
-fn parse_value(parser: &mut Parser<'_>, section: Section) -> Result<RawValue, String> {
+fn parse_value(
+    parser: &mut ExpressionParser<'_>,
+    section: UpdateClause,
+) -> Result<RawActionValue, String> {
     match section {
-        Section::Remove => Ok(RawValue::Nothing),
-        Section::Add | Section::Delete => parser.value().map(RawValue::Placeholder),
-        Section::Set => {
-            parser.expect(Symbol::Equal)?;
+        UpdateClause::Remove => Ok(RawActionValue::Nothing),
+        UpdateClause::Add | UpdateClause::Delete => parser.value().map(RawActionValue::Placeholder),
+        UpdateClause::Set => {
+            parser.expect(OperatorSymbol::Equal)?;
             let from = parser.tree.len();
-            parser.set_value().map(|root| RawValue::Nodes(from, root))
+            parser
+                .set_value()
+                .map(|root| RawActionValue::Nodes(from, root))
         }
     }
 }
 
 fn check(
-    parser: &Parser<'_>,
-    raw: &[RawAction],
+    parser: &ExpressionParser<'_>,
+    raw: &[RawUpdateAction],
     placeholders: &mut Placeholders,
-) -> Result<Update, String> {
+) -> Result<ParsedUpdate, String> {
     check_operators(&parser.tree)?;
     check_sections(parser, raw)?;
     let mut paths = Vec::with_capacity(raw.len());
@@ -125,7 +130,7 @@ fn check(
     for action in raw.iter().rev() {
         resolve_names(parser, action, placeholders)?;
     }
-    let mut values = ValueTable::default();
+    let mut values = ConstantTable::default();
     let mut actions = Vec::with_capacity(raw.len());
     for (action, path) in raw.iter().zip(paths).rev() {
         actions.push(resolve_action(
@@ -137,7 +142,7 @@ fn check(
         )?);
     }
     actions.reverse();
-    Ok(Update {
+    Ok(ParsedUpdate {
         actions,
         values: values.into_values(),
         legacy: false,
@@ -145,8 +150,8 @@ fn check(
 }
 
 /// Runs the lexical checks on each clause, and rejects a repeated clause.
-fn check_sections(parser: &Parser<'_>, raw: &[RawAction]) -> Result<(), String> {
-    let mut seen: Vec<Section> = Vec::new();
+fn check_sections(parser: &ExpressionParser<'_>, raw: &[RawUpdateAction]) -> Result<(), String> {
+    let mut seen: Vec<UpdateClause> = Vec::new();
     for first in raw {
         if seen.contains(&first.section) {
             continue;
@@ -155,7 +160,7 @@ fn check_sections(parser: &Parser<'_>, raw: &[RawAction]) -> Result<(), String> 
         let of_section = || raw.iter().filter(|action| action.section == first.section);
         for action in of_section() {
             check_path(&parser.tokens, &action.path)?;
-            if let RawValue::Nodes(from, root) = action.value {
+            if let RawActionValue::Nodes(from, root) = action.value {
                 check_value_words(parser, from, root)?;
             }
         }
@@ -169,23 +174,27 @@ fn check_sections(parser: &Parser<'_>, raw: &[RawAction]) -> Result<(), String> 
     Ok(())
 }
 
-fn check_value_words(parser: &Parser<'_>, from: NodeId, root: NodeId) -> Result<(), String> {
+fn check_value_words(
+    parser: &ExpressionParser<'_>,
+    from: SyntaxNodeId,
+    root: SyntaxNodeId,
+) -> Result<(), String> {
     check_nodes(parser, ExpressionKind::Update, from..root + 1, root)
 }
 
 /// Resolves the `#name` placeholders in a SET value. AWS does so before it resolves any `:value`.
 fn resolve_names(
-    parser: &Parser<'_>,
-    action: &RawAction,
+    parser: &ExpressionParser<'_>,
+    action: &RawUpdateAction,
     placeholders: &mut Placeholders,
 ) -> Result<(), String> {
-    let RawValue::Nodes(from, root) = action.value else {
+    let RawActionValue::Nodes(from, root) = action.value else {
         return Ok(());
     };
     for id in from..=root {
-        if let Node::Path(steps) = parser.tree.node(id) {
+        if let SyntaxNode::Path(steps) = parser.tree.node(id) {
             for step in steps {
-                if let RawStep::Placeholder(token) = step {
+                if let RawPathStep::Placeholder(token) = step {
                     placeholders.name(parser.tokens.text_of(*token))?;
                 }
             }
@@ -195,14 +204,14 @@ fn resolve_names(
 }
 
 fn resolve_action<'a>(
-    parser: &'a Parser<'_>,
-    action: &RawAction,
-    path: Path,
-    values: &mut ValueTable<'a>,
+    parser: &'a ExpressionParser<'_>,
+    action: &RawUpdateAction,
+    path: DocumentPath,
+    values: &mut ConstantTable<'a>,
     placeholders: &mut Placeholders,
-) -> Result<Action, String> {
+) -> Result<UpdateExpressionAction, String> {
     match (&action.value, action.section) {
-        (RawValue::Nodes(from, root), _) => {
+        (RawActionValue::Nodes(from, root), _) => {
             let mut resolver = ValueResolver {
                 parser,
                 from: *from,
@@ -217,25 +226,25 @@ fn resolve_action<'a>(
                 Some(shape) => shape.steps,
                 None => Vec::new(),
             };
-            Ok(Action::Set(path, steps))
+            Ok(UpdateExpressionAction::Set(path, steps))
         }
-        (RawValue::Placeholder(token), section) => {
+        (RawActionValue::Placeholder(token), section) => {
             let id = values.resolve(parser.tokens.text_of(*token), placeholders)?;
             check_set_operand(section, values.get(id))?;
             Ok(match section {
-                Section::Add => Action::Add(path, id),
-                _ => Action::Delete(path, id),
+                UpdateClause::Add => UpdateExpressionAction::Add(path, id),
+                _ => UpdateExpressionAction::Delete(path, id),
             })
         }
-        (RawValue::Nothing, _) => Ok(Action::Remove(path)),
+        (RawActionValue::Nothing, _) => Ok(UpdateExpressionAction::Remove(path)),
     }
 }
 
 /// Validates an operand's type: ADD takes numbers and sets, DELETE only sets. AWS's message uses the long type names here.
-fn check_set_operand(section: Section, value: &AttributeValue) -> Result<(), String> {
+fn check_set_operand(section: UpdateClause, value: &AttributeValue) -> Result<(), String> {
     let found = match value {
         AttributeValue::SS(_) | AttributeValue::NS(_) | AttributeValue::BS(_) => return Ok(()),
-        AttributeValue::N(_) if section == Section::Add => return Ok(()),
+        AttributeValue::N(_) if section == UpdateClause::Add => return Ok(()),
         AttributeValue::N(_) => "NUMBER",
         AttributeValue::S(_) => "STRING",
         AttributeValue::B(_) => "BINARY",
@@ -252,41 +261,45 @@ fn check_set_operand(section: Section, value: &AttributeValue) -> Result<(), Str
 
 /// The compiled form of a subexpression of a SET action's value. Includes its path and its type, where those are known without
 /// reading an item.
-struct Shape {
-    steps: Vec<ValueStep>,
-    path: Option<Path>,
+struct CompiledSetValue {
+    steps: Vec<SetValueInstruction>,
+    path: Option<DocumentPath>,
     type_name: Option<&'static str>,
 }
 
 struct ValueResolver<'a, 'v> {
-    parser: &'a Parser<'a>,
-    from: NodeId,
-    values: &'v mut ValueTable<'a>,
-    shapes: Vec<Option<Shape>>,
+    parser: &'a ExpressionParser<'a>,
+    from: SyntaxNodeId,
+    values: &'v mut ConstantTable<'a>,
+    shapes: Vec<Option<CompiledSetValue>>,
 }
 
 impl ValueResolver<'_, '_> {
-    fn visit(&mut self, id: NodeId, placeholders: &mut Placeholders) -> Result<Shape, String> {
+    fn visit(
+        &mut self,
+        id: SyntaxNodeId,
+        placeholders: &mut Placeholders,
+    ) -> Result<CompiledSetValue, String> {
         let parser = self.parser;
         match parser.tree.node(id) {
-            Node::Path(steps) => {
+            SyntaxNode::Path(steps) => {
                 let path = resolve_path(&parser.tokens, steps, placeholders)?;
-                Ok(Shape {
-                    steps: vec![ValueStep::Path(path.clone())],
+                Ok(CompiledSetValue {
+                    steps: vec![SetValueInstruction::Path(path.clone())],
                     path: Some(path),
                     type_name: None,
                 })
             }
-            Node::Value(token) => {
+            SyntaxNode::Value(token) => {
                 let text = parser.tokens.text_of(*token);
                 let id = self.values.resolve(text, placeholders)?;
-                Ok(Shape {
-                    steps: vec![ValueStep::Value(id)],
+                Ok(CompiledSetValue {
+                    steps: vec![SetValueInstruction::Value(id)],
                     path: None,
                     type_name: Some(self.values.get(id).type_name()),
                 })
             }
-            Node::Call(name, arguments) => {
+            SyntaxNode::Call(name, arguments) => {
                 let name = parser.tokens.text_of(*name);
                 check_operand_count(name, arguments.len())?;
                 check_nesting(parser, name, arguments)?;
@@ -294,17 +307,29 @@ impl ValueResolver<'_, '_> {
                 let second = self.take(arguments[1]);
                 match name {
                     "if_not_exists" => if_not_exists(first, second),
-                    _ => combine("list_append", "L", first, second, ValueStep::ListAppend),
+                    _ => combine(
+                        "list_append",
+                        "L",
+                        first,
+                        second,
+                        SetValueInstruction::ListAppend,
+                    ),
                 }
             }
-            Node::Arithmetic(sign, left, right) => {
+            SyntaxNode::Arithmetic(sign, left, right) => {
                 let left = self.take(*left);
                 let right = self.take(*right);
-                combine(sign.text(), "N", left, right, ValueStep::Arithmetic(*sign))
+                combine(
+                    sign.text(),
+                    "N",
+                    left,
+                    right,
+                    SetValueInstruction::Arithmetic(*sign),
+                )
             }
-            Node::Paren(inner) => Ok(self.take(*inner)),
+            SyntaxNode::Paren(inner) => Ok(self.take(*inner)),
             // The remaining kinds of syntax tree node are conditions, which cannot occur in a SET action's value.
-            _ => Ok(Shape {
+            _ => Ok(CompiledSetValue {
                 steps: Vec::new(),
                 path: None,
                 type_name: None,
@@ -312,7 +337,7 @@ impl ValueResolver<'_, '_> {
         }
     }
 
-    fn take(&mut self, id: NodeId) -> Shape {
+    fn take(&mut self, id: SyntaxNodeId) -> CompiledSetValue {
         self.shapes[id - self.from]
             .take()
             .expect("children stand before their one parent")
@@ -320,13 +345,17 @@ impl ValueResolver<'_, '_> {
 }
 
 /// Rejects a `list_append` nested in another, as AWS does (ScyllaDB's tests against AWS).
-fn check_nesting(parser: &Parser<'_>, name: &str, arguments: &[NodeId]) -> Result<(), String> {
-    let appends = |id: &NodeId| {
+fn check_nesting(
+    parser: &ExpressionParser<'_>,
+    name: &str,
+    arguments: &[SyntaxNodeId],
+) -> Result<(), String> {
+    let appends = |id: &SyntaxNodeId| {
         let mut id = *id;
-        while let Node::Paren(inner) = parser.tree.node(id) {
+        while let SyntaxNode::Paren(inner) = parser.tree.node(id) {
             id = *inner;
         }
-        matches!(parser.tree.node(id), Node::Call(name, _) if parser.tokens.text_of(*name) == "list_append")
+        matches!(parser.tree.node(id), SyntaxNode::Call(name, _) if parser.tokens.text_of(*name) == "list_append")
     };
     if name == "list_append" && arguments.iter().any(appends) {
         return Err(format!(
@@ -336,7 +365,10 @@ fn check_nesting(parser: &Parser<'_>, name: &str, arguments: &[NodeId]) -> Resul
     Ok(())
 }
 
-fn if_not_exists(first: Shape, second: Shape) -> Result<Shape, String> {
+fn if_not_exists(
+    first: CompiledSetValue,
+    second: CompiledSetValue,
+) -> Result<CompiledSetValue, String> {
     let Some(path) = first.path else {
         return Err(path_required("if_not_exists"));
     };
@@ -347,8 +379,8 @@ fn if_not_exists(first: Shape, second: Shape) -> Result<Shape, String> {
         ));
     }
     let mut steps = second.steps;
-    steps.push(ValueStep::IfNotExists(path));
-    Ok(Shape {
+    steps.push(SetValueInstruction::IfNotExists(path));
+    Ok(CompiledSetValue {
         steps,
         path: None,
         type_name: None,
@@ -359,10 +391,10 @@ fn if_not_exists(first: Shape, second: Shape) -> Result<Shape, String> {
 fn combine(
     operator: &str,
     wanted: &'static str,
-    first: Shape,
-    second: Shape,
-    step: ValueStep,
-) -> Result<Shape, String> {
+    first: CompiledSetValue,
+    second: CompiledSetValue,
+    step: SetValueInstruction,
+) -> Result<CompiledSetValue, String> {
     for shape in [&first, &second] {
         if let Some(found) = shape.type_name.filter(|found| *found != wanted) {
             return Err(type_error(operator, found));
@@ -371,7 +403,7 @@ fn combine(
     let mut steps = first.steps;
     steps.extend(second.steps);
     steps.push(step);
-    Ok(Shape {
+    Ok(CompiledSetValue {
         steps,
         path: None,
         type_name: None,

@@ -5,9 +5,9 @@
 //! `itemSizeBySurface`, and dynoxide's capture of 86 expressions, October 2026). Transactions and PartiQL are held to the
 //! size of the item alone.
 
-use super::tree::Arithmetic;
-use super::update::{Action, Update, ValueStep};
-use crate::{Path, PathStep, value_bytes};
+use super::syntax_tree::ArithmeticOperator;
+use super::update::{ParsedUpdate, SetValueInstruction, UpdateExpressionAction};
+use crate::{DocumentPath, PathStep, value_bytes};
 
 const UPDATE_BYTES: usize = 3;
 const WRITE_BYTES: usize = 19;
@@ -24,25 +24,27 @@ const IF_NOT_EXISTS_BYTES: usize = 39;
 
 /// The size that an update expression counts against DynamoDB's item size limit. The legacy `AttributeUpdates` parameter counts as
 /// zero.
-pub(super) fn request_bytes(update: &Update) -> usize {
+pub(super) fn request_bytes(update: &ParsedUpdate) -> usize {
     if update.legacy {
         return 0;
     }
     let value = |place: &usize| update.values.get(*place).map_or(0, value_bytes);
     let actions = update.actions.iter().map(|action| match action {
-        Action::Set(path, steps) => {
+        UpdateExpressionAction::Set(path, steps) => {
             let operands = steps.iter().map(|step| match step {
-                ValueStep::Value(place) => value(place),
-                ValueStep::Path(path) => operand(path),
-                ValueStep::IfNotExists(path) => IF_NOT_EXISTS_BYTES + operand(path),
-                ValueStep::ListAppend => LIST_APPEND_BYTES,
-                ValueStep::Arithmetic(Arithmetic::Plus) => PLUS_BYTES,
-                ValueStep::Arithmetic(Arithmetic::Minus) => MINUS_BYTES,
+                SetValueInstruction::Value(place) => value(place),
+                SetValueInstruction::Path(path) => operand(path),
+                SetValueInstruction::IfNotExists(path) => IF_NOT_EXISTS_BYTES + operand(path),
+                SetValueInstruction::ListAppend => LIST_APPEND_BYTES,
+                SetValueInstruction::Arithmetic(ArithmeticOperator::Plus) => PLUS_BYTES,
+                SetValueInstruction::Arithmetic(ArithmeticOperator::Minus) => MINUS_BYTES,
             });
             WRITE_BYTES + target(path) + operands.sum::<usize>()
         }
-        Action::Add(path, place) => WRITE_BYTES + target(path) + value(place),
-        Action::Remove(path) | Action::Delete(path, _) => CLEAR_BYTES + target(path),
+        UpdateExpressionAction::Add(path, place) => WRITE_BYTES + target(path) + value(place),
+        UpdateExpressionAction::Remove(path) | UpdateExpressionAction::Delete(path, _) => {
+            CLEAR_BYTES + target(path)
+        }
     });
     UPDATE_BYTES + actions.sum::<usize>()
 }
@@ -54,7 +56,7 @@ fn step(step: &PathStep) -> usize {
     }
 }
 
-fn target(path: &Path) -> usize {
+fn target(path: &DocumentPath) -> usize {
     let steps = path
         .steps
         .iter()
@@ -62,7 +64,7 @@ fn target(path: &Path) -> usize {
     path.attribute.len() + steps.sum::<usize>()
 }
 
-fn operand(path: &Path) -> usize {
+fn operand(path: &DocumentPath) -> usize {
     let steps = path
         .steps
         .iter()
@@ -85,7 +87,7 @@ mod tests {
         let names = BTreeMap::from([(String::from("#long"), String::from("b"))]);
         let mut placeholders =
             Placeholders::new(Some(names), Some(read_item(values.as_bytes()).unwrap())).unwrap();
-        Update::parse(text, &mut placeholders)
+        ParsedUpdate::parse(text, &mut placeholders)
             .unwrap()
             .request_bytes()
     }

@@ -21,7 +21,7 @@ impl<'de> Deserialize<'de> for WireValue {
 
 impl<'de> Deserialize<'de> for WireItem {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<WireItem, D::Error> {
-        FieldsSeed {
+        AttributeMapSeed {
             level: 1,
             named: true,
         }
@@ -32,7 +32,7 @@ impl<'de> Deserialize<'de> for WireItem {
 
 impl<'de> Deserialize<'de> for WireValues {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<WireValues, D::Error> {
-        let placeholders = FieldsSeed {
+        let placeholders = AttributeMapSeed {
             level: 1,
             named: false,
         };
@@ -42,7 +42,7 @@ impl<'de> Deserialize<'de> for WireValues {
 
 /// The type descriptor of a DynamoDB attribute value in JSON, such as `S` or `N`. Unknown descriptors are ignored, as at AWS.
 #[derive(Clone, Copy, Deserialize)]
-enum Tag {
+enum AttributeTypeTag {
     S,
     N,
     B,
@@ -64,7 +64,7 @@ enum Tag {
 
 /// AWS's error messages for a JSON value of the wrong type inside a DynamoDB attribute value. The source is the tests that the
 /// dynalite emulator runs against AWS.
-struct Words {
+struct TypeMismatchMessages {
     text: &'static str,
     number: &'static str,
     truth: [&'static str; 2],
@@ -75,7 +75,7 @@ struct Words {
 const NOT_EXPECTED: &str = "Start of structure or map found where not expected";
 const FIELD_TYPE: &str = "Unexpected field type";
 
-const STRING: Words = Words {
+const STRING: TypeMismatchMessages = TypeMismatchMessages {
     text: "",
     number: "NUMBER_VALUE cannot be converted to String",
     truth: [
@@ -85,28 +85,28 @@ const STRING: Words = Words {
     array: "Unrecognized collection type class java.lang.String",
     object: NOT_EXPECTED,
 };
-const BOOLEAN: Words = Words {
+const BOOLEAN: TypeMismatchMessages = TypeMismatchMessages {
     text: "Unexpected token received from parser",
     number: "NUMBER_VALUE cannot be converted to Boolean",
     truth: ["", ""],
     array: "Unrecognized collection type class java.lang.Boolean",
     object: NOT_EXPECTED,
 };
-const BLOB: Words = Words {
+const BLOB: TypeMismatchMessages = TypeMismatchMessages {
     text: "",
     number: "only base-64-encoded strings are convertible to bytes",
     truth: ["only base-64-encoded strings are convertible to bytes"; 2],
     array: "Unrecognized collection type class java.nio.ByteBuffer",
     object: NOT_EXPECTED,
 };
-const LIST: Words = Words {
+const LIST: TypeMismatchMessages = TypeMismatchMessages {
     text: FIELD_TYPE,
     number: FIELD_TYPE,
     truth: [FIELD_TYPE; 2],
     array: "",
     object: NOT_EXPECTED,
 };
-const MAP: Words = Words {
+const MAP: TypeMismatchMessages = TypeMismatchMessages {
     text: FIELD_TYPE,
     number: FIELD_TYPE,
     truth: [FIELD_TYPE; 2],
@@ -114,7 +114,7 @@ const MAP: Words = Words {
             com.amazonaws.dynamodb.v20120810.AttributeValue>",
     object: "",
 };
-const STRUCTURE: Words = Words {
+const STRUCTURE: TypeMismatchMessages = TypeMismatchMessages {
     text: "Unexpected value type in payload",
     number: "Unexpected value type in payload",
     truth: ["Unexpected value type in payload"; 2],
@@ -190,8 +190,8 @@ impl<'de> Visitor<'de> for ValueSeed {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<AttributeValue, A::Error> {
         let mut value = None;
         let mut more = false;
-        while let Some(tag) = map.next_key::<Tag>()? {
-            let member = TaggedSeed {
+        while let Some(tag) = map.next_key::<AttributeTypeTag>()? {
+            let member = TaggedValueSeed {
                 tag,
                 level: self.level,
             };
@@ -213,12 +213,12 @@ impl<'de> Visitor<'de> for ValueSeed {
 }
 
 /// Reads the value after a type tag. A JSON null counts as an absent tag.
-struct TaggedSeed {
-    tag: Tag,
+struct TaggedValueSeed {
+    tag: AttributeTypeTag,
     level: usize,
 }
 
-impl<'de> DeserializeSeed<'de> for TaggedSeed {
+impl<'de> DeserializeSeed<'de> for TaggedValueSeed {
     type Value = Option<AttributeValue>;
 
     fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<Self::Value, D::Error> {
@@ -226,7 +226,7 @@ impl<'de> DeserializeSeed<'de> for TaggedSeed {
     }
 }
 
-impl<'de> Visitor<'de> for TaggedSeed {
+impl<'de> Visitor<'de> for TaggedValueSeed {
     type Value = Option<AttributeValue>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -240,20 +240,22 @@ impl<'de> Visitor<'de> for TaggedSeed {
     fn visit_some<D: Deserializer<'de>>(self, from: D) -> Result<Self::Value, D::Error> {
         let level = self.level + 1;
         Ok(Some(match self.tag {
-            Tag::S => AttributeValue::S(StringSeed.deserialize(from)?),
-            Tag::N => AttributeValue::N(NumberSeed.deserialize(from)?),
-            Tag::B => AttributeValue::B(BlobSeed.deserialize(from)?),
-            Tag::Strings => AttributeValue::SS(strings(array(StringSeed, from)?)?),
-            Tag::Numbers => AttributeValue::NS(numbers(array(NumberSeed, from)?)?),
-            Tag::Binaries => AttributeValue::BS(binaries(array(BlobSeed, from)?)?),
-            Tag::Bool => AttributeValue::Bool(BoolSeed.deserialize(from)?),
-            Tag::Null => match BoolSeed.deserialize(from)? {
+            AttributeTypeTag::S => AttributeValue::S(StringSeed.deserialize(from)?),
+            AttributeTypeTag::N => AttributeValue::N(NumberSeed.deserialize(from)?),
+            AttributeTypeTag::B => AttributeValue::B(BlobSeed.deserialize(from)?),
+            AttributeTypeTag::Strings => AttributeValue::SS(strings(array(StringSeed, from)?)?),
+            AttributeTypeTag::Numbers => AttributeValue::NS(numbers(array(NumberSeed, from)?)?),
+            AttributeTypeTag::Binaries => AttributeValue::BS(binaries(array(BlobSeed, from)?)?),
+            AttributeTypeTag::Bool => AttributeValue::Bool(BoolSeed.deserialize(from)?),
+            AttributeTypeTag::Null => match BoolSeed.deserialize(from)? {
                 true => AttributeValue::Null,
                 false => return Err(validation(NOT_TRUE)),
             },
-            Tag::L => AttributeValue::L(array(ValueSeed { level }, from)?),
-            Tag::M => AttributeValue::M(FieldsSeed { level, named: true }.deserialize(from)?),
-            Tag::Unknown => {
+            AttributeTypeTag::L => AttributeValue::L(array(ValueSeed { level }, from)?),
+            AttributeTypeTag::M => {
+                AttributeValue::M(AttributeMapSeed { level, named: true }.deserialize(from)?)
+            }
+            AttributeTypeTag::Unknown => {
                 IgnoredAny::deserialize(from)?;
                 return Ok(None);
             }
@@ -292,12 +294,12 @@ impl<'de, T: DeserializeSeed<'de> + Copy> Visitor<'de> for ArrayVisitor<T> {
 
 /// Deserializes a JSON object of DynamoDB attribute values, each at nesting depth `level`. With `named`, the keys are attribute
 /// names and must not be empty.
-struct FieldsSeed {
+struct AttributeMapSeed {
     level: usize,
     named: bool,
 }
 
-impl<'de> DeserializeSeed<'de> for FieldsSeed {
+impl<'de> DeserializeSeed<'de> for AttributeMapSeed {
     type Value = BTreeMap<String, AttributeValue>;
 
     fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<Self::Value, D::Error> {
@@ -305,7 +307,7 @@ impl<'de> DeserializeSeed<'de> for FieldsSeed {
     }
 }
 
-impl<'de> Visitor<'de> for FieldsSeed {
+impl<'de> Visitor<'de> for AttributeMapSeed {
     type Value = BTreeMap<String, AttributeValue>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

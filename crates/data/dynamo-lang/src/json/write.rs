@@ -37,17 +37,19 @@ impl Serialize for ValueRef<'_> {
         let tag = self.0.type_name();
         match self.0 {
             AttributeValue::S(text) => map.serialize_entry(tag, text)?,
-            AttributeValue::N(number) => map.serialize_entry(tag, &Text(number))?,
+            AttributeValue::N(number) => map.serialize_entry(tag, &NumberAsText(number))?,
             AttributeValue::B(bytes) => map.serialize_entry(tag, &Base64(bytes))?,
             AttributeValue::SS(set) => map.serialize_entry(tag, set)?,
-            AttributeValue::NS(set) => map.serialize_entry(tag, &Each(set.iter().map(Text)))?,
+            AttributeValue::NS(set) => {
+                map.serialize_entry(tag, &IteratorAsArray(set.iter().map(NumberAsText)))?
+            }
             AttributeValue::BS(set) => {
-                map.serialize_entry(tag, &Each(set.iter().map(|b| Base64(b))))?;
+                map.serialize_entry(tag, &IteratorAsArray(set.iter().map(|b| Base64(b))))?;
             }
             AttributeValue::Bool(truth) => map.serialize_entry(tag, truth)?,
             AttributeValue::Null => map.serialize_entry(tag, &true)?,
             AttributeValue::L(list) => {
-                map.serialize_entry(tag, &Each(list.iter().map(ValueRef)))?
+                map.serialize_entry(tag, &IteratorAsArray(list.iter().map(ValueRef)))?
             }
             AttributeValue::M(fields) => map.serialize_entry(tag, &ItemRef(fields))?,
         }
@@ -56,9 +58,9 @@ impl Serialize for ValueRef<'_> {
 }
 
 /// A number as its decimal text.
-struct Text<'a>(&'a Number);
+struct NumberAsText<'a>(&'a Number);
 
-impl Serialize for Text<'_> {
+impl Serialize for NumberAsText<'_> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         to.collect_str(self.0)
     }
@@ -73,9 +75,9 @@ impl Serialize for Base64<'_> {
 }
 
 /// Serializes an iterator's elements as a JSON array.
-struct Each<I>(I);
+struct IteratorAsArray<I>(I);
 
-impl<I: Iterator<Item: Serialize> + ExactSizeIterator + Clone> Serialize for Each<I> {
+impl<I: Iterator<Item: Serialize> + ExactSizeIterator + Clone> Serialize for IteratorAsArray<I> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let mut sequence = to.serialize_seq(Some(self.0.len()))?;
         for element in self.0.clone() {

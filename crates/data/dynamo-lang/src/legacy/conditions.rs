@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::operator::{ComparisonOperator, ConditionalOperator, invalid};
-use crate::expression::{Comparator, Operand, Step, Test};
-use crate::{AttributeValue, Condition, Path, ValidationError};
+use crate::expression::{Comparator, ConditionInstruction, ConditionPredicate, Operand};
+use crate::{AttributeValue, Condition, DocumentPath, ValidationError};
 
 /// One comparison of a filter or of key conditions.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub struct LegacyCondition {
 
 /// One entry of DynamoDB's legacy `Expected` parameter, before validation.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Expectation {
+pub struct LegacyExpectedEntry {
     /// The `ComparisonOperator` field of the `Expected` entry.
     pub operator: Option<ComparisonOperator>,
     /// The `AttributeValueList` field of the `Expected` entry: the operands of its comparison.
@@ -32,7 +32,7 @@ pub struct Expectation {
     pub exists: Option<bool>,
 }
 
-impl Expectation {
+impl LegacyExpectedEntry {
     /// Translates this `Expected` entry into a comparison.
     fn comparison(&self, attribute: &str) -> Result<LegacyCondition, ValidationError> {
         let refuse = |what: String| Err(invalid(&format!("{what} for Attribute: {attribute}")));
@@ -97,7 +97,7 @@ impl Expectation {
 /// # Errors
 /// When AWS refuses an entry, or an operator joins fewer than two.
 pub fn expected(
-    expectations: &BTreeMap<String, Expectation>,
+    expectations: &BTreeMap<String, LegacyExpectedEntry>,
     joined: Option<ConditionalOperator>,
 ) -> Result<Condition, ValidationError> {
     check_joined(expectations.len(), joined)?;
@@ -148,8 +148,8 @@ fn join(
         add(&mut condition, attribute, comparison);
         if number > 0 {
             condition.steps.push(match joined.unwrap_or_default() {
-                ConditionalOperator::And => Step::And,
-                ConditionalOperator::Or => Step::Or,
+                ConditionalOperator::And => ConditionInstruction::And,
+                ConditionalOperator::Or => ConditionInstruction::Or,
             });
         }
     }
@@ -158,12 +158,12 @@ fn join(
 
 /// Appends the postfix steps of one legacy comparison, whose values are already validated.
 fn add(condition: &mut Condition, attribute: &str, comparison: &LegacyCondition) {
-    let path = Path::top(attribute);
+    let path = DocumentPath::top(attribute);
     let first = condition.values.len();
     condition.values.extend(comparison.values.iter().cloned());
     let operand = || Operand::Path(path.clone());
     let value = Operand::Value(first);
-    let compare = |comparator, value| Test::Compare(comparator, operand(), value);
+    let compare = |comparator, value| ConditionPredicate::Compare(comparator, operand(), value);
     let test = match comparison.operator {
         ComparisonOperator::Eq => compare(Comparator::Eq, value),
         ComparisonOperator::Ne => compare(Comparator::Ne, value),
@@ -171,26 +171,28 @@ fn add(condition: &mut Condition, attribute: &str, comparison: &LegacyCondition)
         ComparisonOperator::Lt => compare(Comparator::Lt, value),
         ComparisonOperator::Ge => compare(Comparator::Ge, value),
         ComparisonOperator::Gt => compare(Comparator::Gt, value),
-        ComparisonOperator::NotNull => Test::Exists(path),
-        ComparisonOperator::Null => Test::Missing(path),
-        ComparisonOperator::Contains => Test::Contains(operand(), value),
-        ComparisonOperator::BeginsWith => Test::BeginsWith(operand(), value),
-        ComparisonOperator::Between => Test::Between(operand(), value, Operand::Value(first + 1)),
+        ComparisonOperator::NotNull => ConditionPredicate::Exists(path),
+        ComparisonOperator::Null => ConditionPredicate::Missing(path),
+        ComparisonOperator::Contains => ConditionPredicate::Contains(operand(), value),
+        ComparisonOperator::BeginsWith => ConditionPredicate::BeginsWith(operand(), value),
+        ComparisonOperator::Between => {
+            ConditionPredicate::Between(operand(), value, Operand::Value(first + 1))
+        }
         ComparisonOperator::In => {
             let end = condition.values.len();
-            Test::In(operand(), (first..end).map(Operand::Value).collect())
+            ConditionPredicate::In(operand(), (first..end).map(Operand::Value).collect())
         }
         ComparisonOperator::NotContains => {
             // NOT_CONTAINS is false for a missing attribute.
-            let contains = Test::Contains(operand(), value);
+            let contains = ConditionPredicate::Contains(operand(), value);
             condition.steps.extend([
-                Step::Test(contains),
-                Step::Not,
-                Step::Test(Test::Exists(path)),
-                Step::And,
+                ConditionInstruction::Test(contains),
+                ConditionInstruction::Not,
+                ConditionInstruction::Test(ConditionPredicate::Exists(path)),
+                ConditionInstruction::And,
             ]);
             return;
         }
     };
-    condition.steps.push(Step::Test(test));
+    condition.steps.push(ConditionInstruction::Test(test));
 }

@@ -12,8 +12,8 @@ mod updates;
 #[cfg(test)]
 mod tests;
 
-pub use conditions::{Expectation, LegacyCondition, expected, filter};
+pub use conditions::{LegacyCondition, LegacyExpectedEntry, expected, filter};
 pub use key_conditions::key_conditions;
 pub use operator::{ComparisonOperator, ConditionalOperator};
-pub use parameters::{ParameterUse, attributes_to_get, check_parameters};
+pub use parameters::{UsedRequestParameters, attributes_to_get, check_parameters};
 pub use updates::{AttributeUpdate, UpdateAction, attribute_updates};

@@ -6,12 +6,12 @@ use super::ConditionalOperator;
 use super::conditions::check_joined;
 use super::operator::invalid;
 use crate::path::check_name;
-use crate::{Path, Projection, ValidationError};
+use crate::{DocumentPath, Projection, ValidationError};
 
 /// The expression parameters and legacy parameters that a DynamoDB request uses. Each list is in the order in which AWS's error
 /// messages for the operation name them.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct ParameterUse<'a> {
+pub struct UsedRequestParameters<'a> {
     /// The parameters of this request that are no expressions, as in `["Expected", "ConditionalOperator"]`.
     pub legacy: &'a [&'a str],
     /// The expressions of this request, as in `["UpdateExpression"]`.
@@ -32,7 +32,7 @@ pub struct ParameterUse<'a> {
 ///
 /// # Errors
 /// When the combination is invalid, with AWS's message.
-pub fn check_parameters(found: &ParameterUse<'_>) -> Result<(), ValidationError> {
+pub fn check_parameters(found: &UsedRequestParameters<'_>) -> Result<(), ValidationError> {
     // The legacy `KeyConditions` may be combined with any expression except `KeyConditionExpression`.
     let has_key_expression = found.expressions.contains(&"KeyConditionExpression");
     let legacy: Vec<&str> = found
@@ -95,6 +95,8 @@ pub fn attributes_to_get(names: &[String]) -> Result<Projection, ValidationError
         Some(name) => Err(invalid(&format!(
             "Duplicate value in attribute name: {name}"
         ))),
-        None => Ok(Projection::of(names.iter().map(Path::top).collect())),
+        None => Ok(Projection::of(
+            names.iter().map(DocumentPath::top).collect(),
+        )),
     }
 }

@@ -177,8 +177,8 @@ fn expectation(
     values: Option<Vec<AttributeValue>>,
     value: Option<AttributeValue>,
     exists: Option<bool>,
-) -> Expectation {
-    Expectation {
+) -> LegacyExpectedEntry {
+    LegacyExpectedEntry {
         operator: operator.map(|name| name.parse().unwrap()),
         values,
         value,
@@ -389,38 +389,38 @@ fn key_conditions_are_bound_to_the_key() {
 
 #[test]
 fn parameters_that_cannot_stand_together() {
-    let refusal = |found: ParameterUse<'_>| check_parameters(&found).unwrap_err().message;
+    let refusal = |found: UsedRequestParameters<'_>| check_parameters(&found).unwrap_err().message;
     let query = ["FilterExpression", "KeyConditionExpression"];
     let mixed = "Can not use both expression and non-expression parameters in the same request: ";
     assert_eq!(
-        refusal(ParameterUse {
+        refusal(UsedRequestParameters {
             legacy: &["AttributeUpdates", "Expected", "ConditionalOperator"],
             expressions: &["UpdateExpression"],
             joined: Some(ConditionalOperator::And),
-            ..ParameterUse::default()
+            ..UsedRequestParameters::default()
         }),
         format!(
             "{mixed}Non-expression parameters: {{AttributeUpdates, Expected, ConditionalOperator}} Expression parameters: {{UpdateExpression}}"
         )
     );
     assert_eq!(
-        refusal(ParameterUse {
+        refusal(UsedRequestParameters {
             legacy: &["QueryFilter", "KeyConditions"],
             expressions: &["ProjectionExpression"],
-            ..ParameterUse::default()
+            ..UsedRequestParameters::default()
         }),
         format!(
             "{mixed}Non-expression parameters: {{QueryFilter}} Expression parameters: {{ProjectionExpression}}"
         )
     );
-    let with_keys = ParameterUse {
+    let with_keys = UsedRequestParameters {
         legacy: &["KeyConditions"],
         expressions: &["FilterExpression"],
-        ..ParameterUse::default()
+        ..UsedRequestParameters::default()
     };
     assert_eq!(check_parameters(&with_keys), Ok(()));
     assert_eq!(
-        refusal(ParameterUse {
+        refusal(UsedRequestParameters {
             expressions: &["KeyConditionExpression"],
             ..with_keys
         }),
@@ -429,10 +429,10 @@ fn parameters_that_cannot_stand_together() {
         )
     );
     assert_eq!(
-        refusal(ParameterUse {
+        refusal(UsedRequestParameters {
             names: true,
             values: true,
-            ..ParameterUse::default()
+            ..UsedRequestParameters::default()
         }),
         "ExpressionAttributeNames can only be specified when using expressions"
     );
@@ -449,18 +449,18 @@ fn parameters_that_cannot_stand_together() {
         ),
     ] {
         assert_eq!(
-            refusal(ParameterUse {
+            refusal(UsedRequestParameters {
                 values: true,
                 value_expressions,
-                ..ParameterUse::default()
+                ..UsedRequestParameters::default()
             }),
             format!("{values}{reported}")
         );
     }
     assert_eq!(
-        refusal(ParameterUse {
+        refusal(UsedRequestParameters {
             joined: Some(ConditionalOperator::Or),
-            ..ParameterUse::default()
+            ..UsedRequestParameters::default()
         }),
         "ConditionalOperator cannot be used without Filter or Expected"
     );

@@ -9,9 +9,9 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use super::operator::invalid;
-use crate::expression::{Action, ValueStep};
+use crate::expression::{SetValueInstruction, UpdateExpressionAction};
 use crate::path::check_name;
-use crate::{AttributeValue, Path, Update, ValidationError};
+use crate::{AttributeValue, DocumentPath, ParsedUpdate, ValidationError};
 
 /// The action that a legacy update performs on an attribute.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,30 +53,32 @@ pub struct AttributeUpdate {
 /// When an action cannot have the value that it has.
 pub fn attribute_updates(
     updates: &BTreeMap<String, AttributeUpdate>,
-) -> Result<Update, ValidationError> {
-    let mut result = Update {
+) -> Result<ParsedUpdate, ValidationError> {
+    let mut result = ParsedUpdate {
         legacy: true,
-        ..Update::default()
+        ..ParsedUpdate::default()
     };
     for (attribute, update) in updates {
         check_name(attribute)?;
-        let path = Path::top(attribute);
+        let path = DocumentPath::top(attribute);
         let Some(value) = &update.value else {
             if update.action != UpdateAction::Delete {
                 return Err(invalid(
                     "Only DELETE action is allowed when no attribute value is specified",
                 ));
             }
-            result.actions.push(Action::Remove(path));
+            result.actions.push(UpdateExpressionAction::Remove(path));
             continue;
         };
         check_value(update.action, value)?;
         let id = result.values.len();
         result.values.push(value.clone());
         result.actions.push(match update.action {
-            UpdateAction::Put => Action::Set(path, vec![ValueStep::Value(id)]),
-            UpdateAction::Add => Action::Add(path, id),
-            UpdateAction::Delete => Action::Delete(path, id),
+            UpdateAction::Put => {
+                UpdateExpressionAction::Set(path, vec![SetValueInstruction::Value(id)])
+            }
+            UpdateAction::Add => UpdateExpressionAction::Add(path, id),
+            UpdateAction::Delete => UpdateExpressionAction::Delete(path, id),
         });
     }
     Ok(result)

@@ -2,15 +2,17 @@
 //!
 //! Owns `set_add` and `set_delete`. Must not know the WHERE clause.
 
-use super::cursor::{Cursor, unexpected};
+use super::cursor::{TokenCursor, unexpected};
 use super::lexer::Token;
 use super::literal;
-use crate::expression::{Action, Arithmetic, ValueStep, check_clashes};
-use crate::{AttributeValue, Path, Update, ValidationError};
+use crate::expression::{
+    ArithmeticOperator, SetValueInstruction, UpdateExpressionAction, check_clashes,
+};
+use crate::{AttributeValue, DocumentPath, ParsedUpdate, ValidationError};
 
 /// Parses one or more SET and REMOVE clauses.
-pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Update, ValidationError> {
-    let mut update = Update::default();
+pub(super) fn parse(cursor: &mut TokenCursor<'_>) -> Result<ParsedUpdate, ValidationError> {
+    let mut update = ParsedUpdate::default();
     loop {
         let start = update.actions.len();
         if cursor.take_word("SET") {
@@ -19,9 +21,13 @@ pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Update, ValidationError> 
                 set(cursor, &mut update)?;
             }
         } else if cursor.take_word("REMOVE") {
-            update.actions.push(Action::Remove(cursor.path()?));
+            update
+                .actions
+                .push(UpdateExpressionAction::Remove(cursor.path()?));
             while cursor.take_symbol(",") {
-                update.actions.push(Action::Remove(cursor.path()?));
+                update
+                    .actions
+                    .push(UpdateExpressionAction::Remove(cursor.path()?));
             }
         }
         if update.actions.len() == start {
@@ -35,7 +41,7 @@ pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Update, ValidationError> 
     Ok(update)
 }
 
-fn set(cursor: &mut Cursor<'_>, update: &mut Update) -> Result<(), ValidationError> {
+fn set(cursor: &mut TokenCursor<'_>, update: &mut ParsedUpdate) -> Result<(), ValidationError> {
     let path = cursor.path()?;
     cursor.expect_symbol("=")?;
     if let Some(name) = set_function(cursor) {
@@ -45,12 +51,14 @@ fn set(cursor: &mut Cursor<'_>, update: &mut Update) -> Result<(), ValidationErr
     }
     let mut steps = Vec::new();
     sum(cursor, &mut steps, update)?;
-    update.actions.push(Action::Set(path, steps));
+    update
+        .actions
+        .push(UpdateExpressionAction::Set(path, steps));
     Ok(())
 }
 
 /// The name of the next function, if it changes a set.
-fn set_function(cursor: &Cursor<'_>) -> Option<&'static str> {
+fn set_function(cursor: &TokenCursor<'_>) -> Option<&'static str> {
     if !matches!(cursor.peek_second(), Token::Symbol("(")) {
         return None;
     }
@@ -61,11 +69,11 @@ fn set_function(cursor: &Cursor<'_>) -> Option<&'static str> {
 
 /// Parses `path = set_add(path, <<…>>)` or `set_delete`: PartiQL's forms of ADD and DELETE.
 fn set_change(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     name: &str,
-    path: Path,
-    update: &mut Update,
-) -> Result<Action, ValidationError> {
+    path: DocumentPath,
+    update: &mut ParsedUpdate,
+) -> Result<UpdateExpressionAction, ValidationError> {
     let mark = cursor.mark();
     cursor.advance();
     cursor.expect_symbol("(")?;
@@ -103,44 +111,44 @@ fn set_change(
     }
     let id = add_value(update, value);
     Ok(if name == "SET_ADD" {
-        Action::Add(path, id)
+        UpdateExpressionAction::Add(path, id)
     } else {
-        Action::Delete(path, id)
+        UpdateExpressionAction::Delete(path, id)
     })
 }
 
-fn add_value(update: &mut Update, value: AttributeValue) -> usize {
+fn add_value(update: &mut ParsedUpdate, value: AttributeValue) -> usize {
     update.values.push(value);
     update.values.len() - 1
 }
 
 fn sum(
-    cursor: &mut Cursor<'_>,
-    steps: &mut Vec<ValueStep>,
-    update: &mut Update,
+    cursor: &mut TokenCursor<'_>,
+    steps: &mut Vec<SetValueInstruction>,
+    update: &mut ParsedUpdate,
 ) -> Result<(), ValidationError> {
     term(cursor, steps, update)?;
     loop {
         let sign = if cursor.take_symbol("+") {
-            Arithmetic::Plus
+            ArithmeticOperator::Plus
         } else if cursor.take_symbol("-") {
-            Arithmetic::Minus
+            ArithmeticOperator::Minus
         } else {
             return Ok(());
         };
         term(cursor, steps, update)?;
-        steps.push(ValueStep::Arithmetic(sign));
+        steps.push(SetValueInstruction::Arithmetic(sign));
     }
 }
 
 fn term(
-    cursor: &mut Cursor<'_>,
-    steps: &mut Vec<ValueStep>,
-    update: &mut Update,
+    cursor: &mut TokenCursor<'_>,
+    steps: &mut Vec<SetValueInstruction>,
+    update: &mut ParsedUpdate,
 ) -> Result<(), ValidationError> {
     if literal::is_next(cursor) {
         let value = literal::value(cursor)?;
-        steps.push(ValueStep::Value(add_value(update, value)));
+        steps.push(SetValueInstruction::Value(add_value(update, value)));
         return Ok(());
     }
     if cursor.take_symbol("(") {
@@ -154,14 +162,14 @@ fn term(
     if is_call {
         return call(cursor, steps, update);
     }
-    steps.push(ValueStep::Path(cursor.path()?));
+    steps.push(SetValueInstruction::Path(cursor.path()?));
     Ok(())
 }
 
 fn call(
-    cursor: &mut Cursor<'_>,
-    steps: &mut Vec<ValueStep>,
-    update: &mut Update,
+    cursor: &mut TokenCursor<'_>,
+    steps: &mut Vec<SetValueInstruction>,
+    update: &mut ParsedUpdate,
 ) -> Result<(), ValidationError> {
     let mark = cursor.mark();
     let name = cursor.name()?.to_ascii_lowercase();
@@ -172,13 +180,13 @@ fn call(
             sum(cursor, steps, update)?;
             cursor.expect_symbol(",")?;
             sum(cursor, steps, update)?;
-            steps.push(ValueStep::ListAppend);
+            steps.push(SetValueInstruction::ListAppend);
         }
         "if_not_exists" => {
             let path = cursor.path()?;
             cursor.expect_symbol(",")?;
             sum(cursor, steps, update)?;
-            steps.push(ValueStep::IfNotExists(path));
+            steps.push(SetValueInstruction::IfNotExists(path));
         }
         _ => return Err(cursor.error_at(&format!("Unrecognized function: {name}"), mark)),
     }

@@ -2,8 +2,8 @@
 //!
 //! Owns names and paths. Must not know the clauses of statements.
 
-use super::lexer::{Placed, Token, tokens};
-use crate::{AttributeValue, Path, PathStep, ValidationError};
+use super::lexer::{PositionedToken, Token, tokens};
+use crate::{AttributeValue, DocumentPath, PathStep, ValidationError};
 
 /// How AWS begins the message about a statement that it cannot read.
 const NOT_WELL_FORMED: &str = "Statement wasn't well formed, can't be processed: ";
@@ -14,8 +14,8 @@ const INDEX_MAX: usize = 2_147_483_647;
 
 /// The parser's position in a statement.
 #[derive(Debug)]
-pub(super) struct Cursor<'a> {
-    tokens: Vec<Placed>,
+pub(super) struct TokenCursor<'a> {
+    tokens: Vec<PositionedToken>,
     /// The character offset at which each line after the first begins.
     line_starts: Vec<usize>,
     at: usize,
@@ -24,12 +24,12 @@ pub(super) struct Cursor<'a> {
     next_parameter: usize,
 }
 
-impl<'a> Cursor<'a> {
+impl<'a> TokenCursor<'a> {
     pub(super) fn new(
         statement: &str,
         parameters: &'a [AttributeValue],
-    ) -> Result<Cursor<'a>, ValidationError> {
-        Ok(Cursor {
+    ) -> Result<TokenCursor<'a>, ValidationError> {
+        Ok(TokenCursor {
             tokens: tokens(statement).ok_or_else(|| not_well_formed(""))?,
             line_starts: statement
                 .chars()
@@ -125,8 +125,8 @@ impl<'a> Cursor<'a> {
     }
 
     /// `name.name[1]`; a field may also stand as `['name']`.
-    pub(super) fn path(&mut self) -> Result<Path, ValidationError> {
-        let mut path = Path::top(self.name()?);
+    pub(super) fn path(&mut self) -> Result<DocumentPath, ValidationError> {
+        let mut path = DocumentPath::top(self.name()?);
         loop {
             if self.take_symbol(".") {
                 match self.peek() {

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::expression::{Comparator, Operand, Step, Test};
+use crate::expression::{Comparator, ConditionInstruction, ConditionPredicate, Operand};
 use crate::{AttributeValue, Condition, Item, KeyCondition, SortCondition, ValidationError};
 
 /// The most key lookups or queries that one PartiQL statement may expand to.
@@ -15,7 +15,7 @@ const ALTERNATIVES_MAX: usize = 2_048;
 
 /// The access path for a condition.
 #[derive(Debug, Clone, PartialEq)]
-pub enum KeyPlan {
+pub enum KeyAccessPlan {
     /// Lookups by full key. In a table, each key has at most one item.
     Items {
         /// The primary keys to look up, in the order of the WHERE clause and without duplicates.
@@ -36,7 +36,7 @@ pub enum KeyPlan {
 
 /// The one item that a WHERE clause names.
 #[derive(Debug, Clone, PartialEq)]
-pub struct NamedItem {
+pub struct SingleItemTarget {
     /// The full primary key of the item that the WHERE clause selects.
     pub key: Item,
     /// The rest of the WHERE clause, which the item must also satisfy.
@@ -48,7 +48,7 @@ pub struct NamedItem {
 
 /// The operators with which a single-item PartiQL statement may specify its key attributes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Naming {
+pub enum AllowedKeyOperators {
     /// Each key attribute must be compared with `=`. This applies to writes.
     Equality,
     /// Each key attribute must be compared with `=`, or with an IN list of one value. This applies to reads.
@@ -60,8 +60,8 @@ pub enum Naming {
 pub fn named_item<'a>(
     condition: &Condition,
     names: impl IntoIterator<Item = &'a str>,
-    naming: Naming,
-) -> Option<NamedItem> {
+    naming: AllowedKeyOperators,
+) -> Option<SingleItemTarget> {
     let conjuncts = conjuncts(condition);
     let mut used = Vec::new();
     let mut key = Item::new();
@@ -70,8 +70,8 @@ pub fn named_item<'a>(
         let mut given: Option<AttributeValue> = None;
         for (number, conjunct) in conjuncts.iter().enumerate() {
             let test = single_test(condition, conjunct);
-            let listed = matches!(test, Some(Test::In(..)));
-            if listed && naming == Naming::Equality {
+            let listed = matches!(test, Some(ConditionPredicate::In(..)));
+            if listed && naming == AllowedKeyOperators::Equality {
                 continue;
             }
             let values = test.and_then(|test| values_of(condition, test, name));
@@ -91,7 +91,7 @@ pub fn named_item<'a>(
         key.insert(name.to_owned(), given?);
     }
     let rest = rest(condition, &conjuncts, &used);
-    Some(NamedItem {
+    Some(SingleItemTarget {
         key,
         rest,
         doubtful,
@@ -106,7 +106,7 @@ pub fn plan_keys(
     condition: &Condition,
     hash_names: &[String],
     range_names: &[String],
-) -> Result<KeyPlan, ValidationError> {
+) -> Result<KeyAccessPlan, ValidationError> {
     let conjuncts = conjuncts(condition);
     let mut used = Vec::new();
     let mut hashes: Vec<Item> = vec![Item::new()];
@@ -133,7 +133,7 @@ pub fn plan_keys(
     if equal_names == range_names.len() {
         let keys = merged(&hashes, &ranges).collect();
         let rest = rest(condition, &conjuncts, &used);
-        return Ok(KeyPlan::Items { keys, rest });
+        return Ok(KeyAccessPlan::Items { keys, rest });
     }
     let next = &range_names[equal_names];
     let last = inequality(condition, &conjuncts, next);
@@ -143,7 +143,7 @@ pub fn plan_keys(
         .map(|key| query(&key, hash_names, &range_names[..equal_names], last.clone()))
         .collect();
     let rest = rest(condition, &conjuncts, &used);
-    Ok(KeyPlan::Partitions { queries, rest })
+    Ok(KeyAccessPlan::Partitions { queries, rest })
 }
 
 /// Plans a WHERE clause whose partition keys are joined by OR. It needs no scan: each partition is queried, with the whole
@@ -152,23 +152,23 @@ fn plan_alternatives(
     condition: &Condition,
     hash_names: &[String],
     range_names: &[String],
-) -> Result<KeyPlan, ValidationError> {
+) -> Result<KeyAccessPlan, ValidationError> {
     let mut keys = vec![Item::new()];
     for name in hash_names {
         let Some(values) = possible_values(condition, name) else {
-            return Ok(KeyPlan::Scan);
+            return Ok(KeyAccessPlan::Scan);
         };
         keys = with_each(&keys, name, &values, ALTERNATIVES_MAX)?;
     }
     let rest = condition.clone();
     if range_names.is_empty() {
-        return Ok(KeyPlan::Items { keys, rest });
+        return Ok(KeyAccessPlan::Items { keys, rest });
     }
     let queries = keys
         .iter()
         .map(|key| query(key, hash_names, &[], None))
         .collect();
-    Ok(KeyPlan::Partitions { queries, rest })
+    Ok(KeyAccessPlan::Partitions { queries, rest })
 }
 
 /// The distinct values that the condition allows for an attribute; none if it is unrestricted.
@@ -176,10 +176,10 @@ fn possible_values(condition: &Condition, name: &str) -> Option<Vec<AttributeVal
     let mut stack: Vec<Option<Vec<AttributeValue>>> = Vec::new();
     for step in &condition.steps {
         let values = match step {
-            Step::Test(test) => values_of(condition, test, name),
-            Step::Not => stack.pop()?.and(None),
-            Step::And => stack.pop()?.or(stack.pop()?),
-            Step::Or => stack.pop()?.zip(stack.pop()?).map(|(right, mut left)| {
+            ConditionInstruction::Test(test) => values_of(condition, test, name),
+            ConditionInstruction::Not => stack.pop()?.and(None),
+            ConditionInstruction::And => stack.pop()?.or(stack.pop()?),
+            ConditionInstruction::Or => stack.pop()?.zip(stack.pop()?).map(|(right, mut left)| {
                 left.extend(right);
                 left
             }),
@@ -264,7 +264,7 @@ fn conjuncts(condition: &Condition) -> Vec<Range<usize>> {
     let mut waiting: Vec<usize> = condition.steps.len().checked_sub(1).into_iter().collect();
     while let Some(last) = waiting.pop() {
         match condition.steps[last] {
-            Step::And if last > 0 => {
+            ConditionInstruction::And if last > 0 => {
                 // In postfix order, the right operand ends just before the AND, and the left operand just before the right one
                 // starts.
                 waiting.extend(starts[last - 1].checked_sub(1));
@@ -278,14 +278,14 @@ fn conjuncts(condition: &Condition) -> Vec<Range<usize>> {
 }
 
 /// For each step of a postfix condition, the index at which the subexpression that it ends begins.
-fn starts(steps: &[Step]) -> Vec<usize> {
+fn starts(steps: &[ConditionInstruction]) -> Vec<usize> {
     let mut starts: Vec<usize> = Vec::with_capacity(steps.len());
     let mut stack: Vec<usize> = Vec::new();
     for (number, step) in steps.iter().enumerate() {
         let start = match step {
-            Step::Test(_) => number,
-            Step::Not => stack.pop().unwrap_or(number),
-            Step::And | Step::Or => {
+            ConditionInstruction::Test(_) => number,
+            ConditionInstruction::Not => stack.pop().unwrap_or(number),
+            ConditionInstruction::And | ConditionInstruction::Or => {
                 stack.pop();
                 stack.pop().unwrap_or(number)
             }
@@ -296,9 +296,12 @@ fn starts(steps: &[Step]) -> Vec<usize> {
     starts
 }
 
-fn single_test<'a>(condition: &'a Condition, conjunct: &Range<usize>) -> Option<&'a Test> {
+fn single_test<'a>(
+    condition: &'a Condition,
+    conjunct: &Range<usize>,
+) -> Option<&'a ConditionPredicate> {
     match &condition.steps[conjunct.clone()] {
-        [Step::Test(test)] => Some(test),
+        [ConditionInstruction::Test(test)] => Some(test),
         _ => None,
     }
 }
@@ -327,15 +330,19 @@ fn equalities(
 }
 
 /// The values that a predicate allows for the attribute.
-fn values_of(condition: &Condition, test: &Test, name: &str) -> Option<Vec<AttributeValue>> {
+fn values_of(
+    condition: &Condition,
+    test: &ConditionPredicate,
+    name: &str,
+) -> Option<Vec<AttributeValue>> {
     match test {
-        Test::Compare(Comparator::Eq, a, b) if is_attribute(a, name) => {
+        ConditionPredicate::Compare(Comparator::Eq, a, b) if is_attribute(a, name) => {
             Some(vec![value(condition, b)?])
         }
-        Test::Compare(Comparator::Eq, a, b) if is_attribute(b, name) => {
+        ConditionPredicate::Compare(Comparator::Eq, a, b) if is_attribute(b, name) => {
             Some(vec![value(condition, a)?])
         }
-        Test::In(a, operands) if is_attribute(a, name) => operands
+        ConditionPredicate::In(a, operands) if is_attribute(a, name) => operands
             .iter()
             .map(|operand| value(condition, operand))
             .collect(),
@@ -351,16 +358,16 @@ fn inequality(
 ) -> Option<(usize, SortCondition)> {
     conjuncts.iter().enumerate().find_map(|(number, conjunct)| {
         let sort = match single_test(condition, conjunct)? {
-            Test::Compare(comparator, a, b) if is_attribute(a, name) => {
+            ConditionPredicate::Compare(comparator, a, b) if is_attribute(a, name) => {
                 compared(*comparator, value(condition, b)?)?
             }
-            Test::Compare(comparator, a, b) if is_attribute(b, name) => {
+            ConditionPredicate::Compare(comparator, a, b) if is_attribute(b, name) => {
                 compared(comparator.mirrored(), value(condition, a)?)?
             }
-            Test::Between(a, low, high) if is_attribute(a, name) => {
+            ConditionPredicate::Between(a, low, high) if is_attribute(a, name) => {
                 SortCondition::Between(value(condition, low)?, value(condition, high)?)
             }
-            Test::BeginsWith(a, prefix) if is_attribute(a, name) => {
+            ConditionPredicate::BeginsWith(a, prefix) if is_attribute(a, name) => {
                 SortCondition::BeginsWith(value(condition, prefix)?)
             }
             _ => return None,
@@ -390,7 +397,7 @@ fn rest(condition: &Condition, conjuncts: &[Range<usize>], used: &[usize]) -> Co
         let is_first = steps.is_empty();
         steps.extend(condition.steps[conjunct.clone()].iter().cloned());
         if !is_first {
-            steps.push(Step::And);
+            steps.push(ConditionInstruction::And);
         }
     }
     Condition {

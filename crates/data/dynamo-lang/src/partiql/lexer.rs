@@ -2,7 +2,6 @@
 //!
 //! Owns comments, quotes and numbers. Must not know the grammar.
 
-/// A token.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Token {
     /// A bare word: a keyword, a function or a name.
@@ -21,7 +20,7 @@ pub(super) enum Token {
 
 /// A token, and the character of the statement that it begins at.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Placed {
+pub(super) struct PositionedToken {
     pub(super) token: Token,
     pub(super) start: usize,
     pub(super) length: usize,
@@ -34,20 +33,20 @@ const SYMBOLS: [&str; 24] = [
 ];
 
 /// All tokens, the last of which is `End`; `None` on a lexical error.
-pub(super) fn tokens(statement: &str) -> Option<Vec<Placed>> {
+pub(super) fn tokens(statement: &str) -> Option<Vec<PositionedToken>> {
     let letters: Vec<char> = statement.chars().collect();
     let mut found = Vec::new();
     let mut at = skip_blanks(&letters, 0)?;
     while at < letters.len() {
         let (token, end) = token_at(&letters, at)?;
-        found.push(Placed {
+        found.push(PositionedToken {
             token,
             start: at,
             length: end - at,
         });
         at = skip_blanks(&letters, end)?;
     }
-    found.push(Placed {
+    found.push(PositionedToken {
         token: Token::End,
         start: letters.len(),
         length: 0,

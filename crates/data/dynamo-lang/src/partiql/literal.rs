@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::cursor::{Cursor, not_well_formed, unexpected};
+use super::cursor::{TokenCursor, not_well_formed, unexpected};
 use super::lexer::Token;
 use crate::{AttributeValue, Number, ValidationError};
 
@@ -12,7 +12,7 @@ use crate::{AttributeValue, Number, ValidationError};
 const VALUE_DEPTH_MAX: usize = 32;
 
 /// Whether the next PartiQL token begins a literal or is the parameter `?`, rather than an attribute path or a function call.
-pub(super) fn is_next(cursor: &Cursor<'_>) -> bool {
+pub(super) fn is_next(cursor: &TokenCursor<'_>) -> bool {
     match cursor.peek() {
         Token::Text(_) | Token::Number(_) => true,
         Token::Symbol(symbol) => matches!(*symbol, "?" | "[" | "{" | "<<" | "-" | "+"),
@@ -27,13 +27,13 @@ pub(super) fn is_next(cursor: &Cursor<'_>) -> bool {
 }
 
 /// Parses a PartiQL literal, or the parameter placeholder `?`, into an attribute value.
-pub(super) fn value(cursor: &mut Cursor<'_>) -> Result<AttributeValue, ValidationError> {
+pub(super) fn value(cursor: &mut TokenCursor<'_>) -> Result<AttributeValue, ValidationError> {
     value_under(cursor, "root", 0)
 }
 
 /// Parses a nested literal. `place` is its path within the outermost literal, for error messages.
 fn value_under(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     place: &str,
     depth: usize,
 ) -> Result<AttributeValue, ValidationError> {
@@ -96,7 +96,7 @@ fn check_exponent(digits: &str) -> Result<(), ValidationError> {
 }
 
 fn list(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     place: &str,
     depth: usize,
 ) -> Result<AttributeValue, ValidationError> {
@@ -112,7 +112,7 @@ fn list(
 }
 
 fn map(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     place: &str,
     depth: usize,
 ) -> Result<BTreeMap<String, AttributeValue>, ValidationError> {
@@ -123,7 +123,7 @@ fn map(
 
 /// Parses an item literal. Each attribute's value counts as an outermost value.
 pub(super) fn item(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
 ) -> Result<BTreeMap<String, AttributeValue>, ValidationError> {
     cursor.expect_symbol("{")?;
     members(cursor, |cursor, name| match name {
@@ -136,8 +136,8 @@ pub(super) fn item(
 
 /// Parses a map literal's `'name': value, …}` after the opening brace.
 fn members<'a>(
-    cursor: &mut Cursor<'a>,
-    mut value: impl FnMut(&mut Cursor<'a>, &str) -> Result<AttributeValue, ValidationError>,
+    cursor: &mut TokenCursor<'a>,
+    mut value: impl FnMut(&mut TokenCursor<'a>, &str) -> Result<AttributeValue, ValidationError>,
 ) -> Result<BTreeMap<String, AttributeValue>, ValidationError> {
     let mut members = BTreeMap::new();
     if cursor.take_symbol("}") {
@@ -158,7 +158,7 @@ fn members<'a>(
 }
 
 /// Parses a set literal after its opening `<<`: distinct strings, or distinct numbers.
-fn set(cursor: &mut Cursor<'_>) -> Result<AttributeValue, ValidationError> {
+fn set(cursor: &mut TokenCursor<'_>) -> Result<AttributeValue, ValidationError> {
     let mut elements: Vec<AttributeValue> = Vec::new();
     while !cursor.take_symbol(">>") {
         if !elements.is_empty() {

@@ -15,7 +15,10 @@ mod where_clause;
 #[cfg(test)]
 mod tests;
 
-pub use key_plan::{KeyPlan, NamedItem, Naming, named_item, plan_keys};
+pub use key_plan::{AllowedKeyOperators, KeyAccessPlan, SingleItemTarget, named_item, plan_keys};
 pub use lexer::with_table_prefix;
-pub use select::{Column, Select};
-pub use statement::{Delete, Insert, Returning, STATEMENT_CHARS_MAX, Statement, UpdateStatement};
+pub use select::{SelectStatement, SelectedColumn};
+pub use statement::{
+    DeleteStatement, InsertStatement, PartiqlStatement, ReturningClause, STATEMENT_CHARS_MAX,
+    UpdateStatement,
+};

@@ -4,37 +4,37 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::cursor::{Cursor, unexpected};
+use super::cursor::{TokenCursor, unexpected};
 use super::lexer::Token;
 use super::where_clause;
 use crate::expression::find;
-use crate::{Condition, Item, Path, PathStep, ValidationError};
+use crate::{Condition, DocumentPath, Item, PathStep, ValidationError};
 
 /// A selected column: its path, and its name in the result, which is the path's last part.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Column {
+pub struct SelectedColumn {
     /// The path of the column's value.
-    pub path: Path,
+    pub path: DocumentPath,
     /// The column's name in the result, such as `z` for `m.z`, and `k[1]` for `m.k[1]`.
     pub name: String,
 }
 
 /// `SELECT … FROM … [WHERE …] [ORDER BY …]`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Select {
+pub struct SelectStatement {
     /// The table's name.
     pub table: String,
     /// The index's name.
     pub index: Option<String>,
     /// The selected columns; `None` for `SELECT *`.
-    pub columns: Option<Vec<Column>>,
+    pub columns: Option<Vec<SelectedColumn>>,
     /// The WHERE clause; one that always holds if there is none.
     pub condition: Condition,
     /// The attributes of ORDER BY, and whether they descend.
     pub order_by: Vec<(String, bool)>,
 }
 
-impl Select {
+impl SelectStatement {
     /// Projects `item` onto the selected columns.
     #[must_use]
     pub fn project(&self, item: &Item) -> Item {
@@ -49,7 +49,7 @@ impl Select {
 }
 
 /// Parses the statement after the keyword SELECT.
-pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Select, ValidationError> {
+pub(super) fn parse(cursor: &mut TokenCursor<'_>) -> Result<SelectStatement, ValidationError> {
     let columns = columns(cursor)?;
     cursor.expect_word("FROM")?;
     let (table, index) = source(cursor)?;
@@ -67,7 +67,7 @@ pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Select, ValidationError> 
             )));
         }
     }
-    Ok(Select {
+    Ok(SelectStatement {
         table,
         index,
         columns,
@@ -76,11 +76,11 @@ pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Select, ValidationError> 
     })
 }
 
-fn columns(cursor: &mut Cursor<'_>) -> Result<Option<Vec<Column>>, ValidationError> {
+fn columns(cursor: &mut TokenCursor<'_>) -> Result<Option<Vec<SelectedColumn>>, ValidationError> {
     if cursor.take_symbol("*") {
         return Ok(None);
     }
-    let mut columns: Vec<Column> = Vec::new();
+    let mut columns: Vec<SelectedColumn> = Vec::new();
     loop {
         let mark = cursor.mark();
         if cursor.is_word("FROM") {
@@ -97,7 +97,7 @@ fn columns(cursor: &mut Cursor<'_>) -> Result<Option<Vec<Column>>, ValidationErr
                 "Duplicate identifiers in select clause: {name}"
             )));
         }
-        columns.push(Column { path, name });
+        columns.push(SelectedColumn { path, name });
         if !cursor.take_symbol(",") {
             return Ok(Some(columns));
         }
@@ -105,7 +105,7 @@ fn columns(cursor: &mut Cursor<'_>) -> Result<Option<Vec<Column>>, ValidationErr
 }
 
 /// The name of a PartiQL result column: the path's last attribute name, followed by its list indices.
-fn column_name(path: &Path) -> String {
+fn column_name(path: &DocumentPath) -> String {
     let is_name = |step: &PathStep| matches!(step, PathStep::Field(_));
     let last = path.steps.iter().rposition(is_name);
     let (name, rest) = match last.map(|at| (&path.steps[at], &path.steps[at + 1..])) {
@@ -122,7 +122,9 @@ fn column_name(path: &Path) -> String {
 }
 
 /// `"table"` or `"table"."index"`.
-pub(super) fn source(cursor: &mut Cursor<'_>) -> Result<(String, Option<String>), ValidationError> {
+pub(super) fn source(
+    cursor: &mut TokenCursor<'_>,
+) -> Result<(String, Option<String>), ValidationError> {
     let table = component(cursor)?;
     let index = if cursor.take_symbol(".") {
         Some(component(cursor)?)
@@ -137,7 +139,7 @@ pub(super) fn source(cursor: &mut Cursor<'_>) -> Result<(String, Option<String>)
     Ok((table, index))
 }
 
-fn component(cursor: &mut Cursor<'_>) -> Result<String, ValidationError> {
+fn component(cursor: &mut TokenCursor<'_>) -> Result<String, ValidationError> {
     let name = cursor.name()?;
     if name.is_empty() {
         return Err(ValidationError::new(
@@ -148,7 +150,10 @@ fn component(cursor: &mut Cursor<'_>) -> Result<String, ValidationError> {
 }
 
 /// Rejects aliases; `clauses` are the words that may follow.
-pub(super) fn refuse_alias(cursor: &Cursor<'_>, clauses: &[&str]) -> Result<(), ValidationError> {
+pub(super) fn refuse_alias(
+    cursor: &TokenCursor<'_>,
+    clauses: &[&str],
+) -> Result<(), ValidationError> {
     let is_name = matches!(cursor.peek(), Token::Word(_) | Token::Quoted(_));
     if is_name && !clauses.iter().any(|clause| cursor.is_word(clause)) {
         return Err(ValidationError::new("Aliasing is not supported"));
@@ -156,7 +161,7 @@ pub(super) fn refuse_alias(cursor: &Cursor<'_>, clauses: &[&str]) -> Result<(), 
     Ok(())
 }
 
-fn order_by(cursor: &mut Cursor<'_>) -> Result<Vec<(String, bool)>, ValidationError> {
+fn order_by(cursor: &mut TokenCursor<'_>) -> Result<Vec<(String, bool)>, ValidationError> {
     let mut found = Vec::new();
     if !cursor.take_word("ORDER") {
         return Ok(found);

@@ -4,33 +4,33 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::cursor::{Cursor, not_well_formed, unexpected};
+use super::cursor::{TokenCursor, not_well_formed, unexpected};
 use super::lexer::Token;
-use super::select::{self, Select, refuse_alias, source};
+use super::select::{self, SelectStatement, refuse_alias, source};
 use super::{assignment, literal, where_clause};
-use crate::{AttributeValue, Condition, Item, Update, ValidationError};
+use crate::{AttributeValue, Condition, Item, ParsedUpdate, ValidationError};
 
 /// The longest statement, in characters; the API refuses longer ones before they are parsed.
 pub const STATEMENT_CHARS_MAX: usize = 8192;
 
 /// A parsed PartiQL statement, with each `?` replaced by its parameter's value.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub enum Statement {
+pub enum PartiqlStatement {
     /// A PartiQL SELECT, which reads items.
-    Select(Select),
+    Select(SelectStatement),
     /// Creates an item, whose key must not exist yet.
-    Insert(Insert),
+    Insert(InsertStatement),
     /// A PartiQL UPDATE, which changes the item with the given key. The item must exist.
     Update(UpdateStatement),
     /// Removes the item with a key.
-    Delete(Delete),
+    Delete(DeleteStatement),
     /// `EXISTS(SELECT …)`: a condition among the writes of a transaction.
-    Exists(Select),
+    Exists(SelectStatement),
 }
 
 /// `INSERT INTO … VALUE {…}`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Insert {
+pub struct InsertStatement {
     /// The name of the table to insert into.
     pub table: String,
     /// The item to insert.
@@ -43,27 +43,27 @@ pub struct UpdateStatement {
     /// The table's name.
     pub table: String,
     /// The SET and REMOVE actions.
-    pub update: Update,
+    pub update: ParsedUpdate,
     /// The WHERE clause: the key, and what else must hold.
     pub condition: Condition,
     /// The item image that the UPDATE's RETURNING clause asks for, if it has one.
-    pub returning: Option<Returning>,
+    pub returning: Option<ReturningClause>,
 }
 
 /// `DELETE FROM … [WHERE …] [RETURNING …]`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Delete {
+pub struct DeleteStatement {
     /// The name of the table to delete from.
     pub table: String,
     /// The DELETE's WHERE clause: the item's key, and any further condition on the item.
     pub condition: Condition,
     /// The item image that the DELETE's RETURNING clause asks for, if it has one.
-    pub returning: Option<Returning>,
+    pub returning: Option<ReturningClause>,
 }
 
 /// The item image that a write returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Returning {
+pub enum ReturningClause {
     /// `ALL OLD *`.
     AllOld,
     /// The modified attributes as they were before the write: `MODIFIED OLD *`.
@@ -74,26 +74,29 @@ pub enum Returning {
     ModifiedNew,
 }
 
-impl Returning {
+impl ReturningClause {
     /// The clause's source text.
     #[must_use]
     pub fn text(self) -> &'static str {
         match self {
-            Returning::AllOld => "ALL OLD *",
-            Returning::ModifiedOld => "MODIFIED OLD *",
-            Returning::AllNew => "ALL NEW *",
-            Returning::ModifiedNew => "MODIFIED NEW *",
+            ReturningClause::AllOld => "ALL OLD *",
+            ReturningClause::ModifiedOld => "MODIFIED OLD *",
+            ReturningClause::AllNew => "ALL NEW *",
+            ReturningClause::ModifiedNew => "MODIFIED NEW *",
         }
     }
 }
 
-impl Statement {
+impl PartiqlStatement {
     /// Parses `text`, whose `?` stand for `parameters` in order; there may be more of these than needed.
     ///
     /// # Errors
     /// When AWS rejects the statement.
-    pub fn parse(text: &str, parameters: &[AttributeValue]) -> Result<Statement, ValidationError> {
-        let mut cursor = Cursor::new(text, parameters)?;
+    pub fn parse(
+        text: &str,
+        parameters: &[AttributeValue],
+    ) -> Result<PartiqlStatement, ValidationError> {
+        let mut cursor = TokenCursor::new(text, parameters)?;
         let statement = statement(&mut cursor)?;
         cursor.expect_end()?;
         Ok(statement)
@@ -103,42 +106,42 @@ impl Statement {
     #[must_use]
     pub fn table(&self) -> &str {
         match self {
-            Statement::Select(select) | Statement::Exists(select) => &select.table,
-            Statement::Insert(insert) => &insert.table,
-            Statement::Update(update) => &update.table,
-            Statement::Delete(delete) => &delete.table,
+            PartiqlStatement::Select(select) | PartiqlStatement::Exists(select) => &select.table,
+            PartiqlStatement::Insert(insert) => &insert.table,
+            PartiqlStatement::Update(update) => &update.table,
+            PartiqlStatement::Delete(delete) => &delete.table,
         }
     }
 
     /// Whether the statement is a read. `EXISTS` counts as a write, since it belongs in write transactions.
     #[must_use]
     pub fn is_read(&self) -> bool {
-        matches!(self, Statement::Select(_))
+        matches!(self, PartiqlStatement::Select(_))
     }
 }
 
-fn statement(cursor: &mut Cursor<'_>) -> Result<Statement, ValidationError> {
+fn statement(cursor: &mut TokenCursor<'_>) -> Result<PartiqlStatement, ValidationError> {
     if cursor.take_word("SELECT") {
-        return select::parse(cursor).map(Statement::Select);
+        return select::parse(cursor).map(PartiqlStatement::Select);
     }
     if cursor.take_word("INSERT") {
-        return insert(cursor).map(Statement::Insert);
+        return insert(cursor).map(PartiqlStatement::Insert);
     }
     if cursor.take_word("UPDATE") {
-        return update(cursor).map(Statement::Update);
+        return update(cursor).map(PartiqlStatement::Update);
     }
     if cursor.take_word("DELETE") {
-        return delete(cursor).map(Statement::Delete);
+        return delete(cursor).map(PartiqlStatement::Delete);
     }
     if cursor.take_word("FROM") {
-        return from_first(cursor).map(Statement::Update);
+        return from_first(cursor).map(PartiqlStatement::Update);
     }
     if cursor.take_word("EXISTS") {
         cursor.expect_symbol("(")?;
         cursor.expect_word("SELECT")?;
         let select = select::parse(cursor)?;
         cursor.expect_symbol(")")?;
-        return Ok(Statement::Exists(select));
+        return Ok(PartiqlStatement::Exists(select));
     }
     if matches!(cursor.peek(), Token::Word(_)) {
         return Err(not_well_formed("Expected data manipulation"));
@@ -147,24 +150,24 @@ fn statement(cursor: &mut Cursor<'_>) -> Result<Statement, ValidationError> {
 }
 
 /// Parses the name of the table to write, and rejects an index.
-fn table(cursor: &mut Cursor<'_>) -> Result<String, ValidationError> {
+fn table(cursor: &mut TokenCursor<'_>) -> Result<String, ValidationError> {
     match source(cursor)? {
         (table, None) => Ok(table),
         (_, Some(_)) => Err(unexpected()),
     }
 }
 
-fn insert(cursor: &mut Cursor<'_>) -> Result<Insert, ValidationError> {
+fn insert(cursor: &mut TokenCursor<'_>) -> Result<InsertStatement, ValidationError> {
     cursor.expect_word("INTO")?;
     let table = table(cursor)?;
     if !cursor.take_word("VALUE") {
         return Err(not_well_formed("Unexpected token after expression"));
     }
     let item = literal::item(cursor)?;
-    Ok(Insert { table, item })
+    Ok(InsertStatement { table, item })
 }
 
-fn update(cursor: &mut Cursor<'_>) -> Result<UpdateStatement, ValidationError> {
+fn update(cursor: &mut TokenCursor<'_>) -> Result<UpdateStatement, ValidationError> {
     let table = table(cursor)?;
     refuse_alias(cursor, &["SET", "REMOVE"])?;
     let update = assignment::parse(cursor)?;
@@ -179,7 +182,7 @@ fn update(cursor: &mut Cursor<'_>) -> Result<UpdateStatement, ValidationError> {
 }
 
 /// `FROM … WHERE … SET …`: an update with its clauses in another order.
-fn from_first(cursor: &mut Cursor<'_>) -> Result<UpdateStatement, ValidationError> {
+fn from_first(cursor: &mut TokenCursor<'_>) -> Result<UpdateStatement, ValidationError> {
     let table = table(cursor)?;
     refuse_alias(cursor, &["WHERE", "SET", "REMOVE"])?;
     let condition = condition(cursor)?;
@@ -193,20 +196,20 @@ fn from_first(cursor: &mut Cursor<'_>) -> Result<UpdateStatement, ValidationErro
     })
 }
 
-fn delete(cursor: &mut Cursor<'_>) -> Result<Delete, ValidationError> {
+fn delete(cursor: &mut TokenCursor<'_>) -> Result<DeleteStatement, ValidationError> {
     cursor.expect_word("FROM")?;
     let table = table(cursor)?;
     refuse_alias(cursor, &["WHERE", "RETURNING"])?;
     let condition = condition(cursor)?;
     let returning = returning(cursor)?;
-    Ok(Delete {
+    Ok(DeleteStatement {
         table,
         condition,
         returning,
     })
 }
 
-fn condition(cursor: &mut Cursor<'_>) -> Result<Condition, ValidationError> {
+fn condition(cursor: &mut TokenCursor<'_>) -> Result<Condition, ValidationError> {
     if cursor.take_word("WHERE") {
         where_clause::parse(cursor)
     } else {
@@ -214,7 +217,7 @@ fn condition(cursor: &mut Cursor<'_>) -> Result<Condition, ValidationError> {
     }
 }
 
-fn returning(cursor: &mut Cursor<'_>) -> Result<Option<Returning>, ValidationError> {
+fn returning(cursor: &mut TokenCursor<'_>) -> Result<Option<ReturningClause>, ValidationError> {
     if !cursor.take_word("RETURNING") {
         return Ok(None);
     }
@@ -232,9 +235,9 @@ fn returning(cursor: &mut Cursor<'_>) -> Result<Option<Returning>, ValidationErr
     };
     cursor.expect_symbol("*")?;
     Ok(Some(match (all, old) {
-        (true, true) => Returning::AllOld,
-        (false, true) => Returning::ModifiedOld,
-        (true, false) => Returning::AllNew,
-        (false, false) => Returning::ModifiedNew,
+        (true, true) => ReturningClause::AllOld,
+        (false, true) => ReturningClause::ModifiedOld,
+        (true, false) => ReturningClause::AllNew,
+        (false, false) => ReturningClause::ModifiedNew,
     }))
 }

@@ -2,10 +2,12 @@
 //!
 //! Owns the grammar of those clauses. Must not know which attributes are keys.
 
-use super::cursor::{Cursor, unexpected};
+use super::cursor::{TokenCursor, unexpected};
 use super::lexer::Token;
 use super::literal;
-use crate::expression::{Comparator, ConditionBuilder, Operand, Step, Test};
+use crate::expression::{
+    Comparator, ConditionBuilder, ConditionInstruction, ConditionPredicate, Operand,
+};
 use crate::{AttributeValue, Condition, ValidationError};
 
 /// The type names that PartiQL's `IS` operator accepts, each with DynamoDB's descriptor of that type.
@@ -41,7 +43,7 @@ const FUNCTIONS: [(&str, usize); 6] = [
 ];
 
 /// A parsed subexpression of a WHERE clause.
-enum Part {
+enum WhereSubexpression {
     /// An operand of a comparison, as opposed to a condition.
     Operand(Operand),
     /// A Boolean subexpression, whose postfix steps are already in the condition builder.
@@ -49,55 +51,64 @@ enum Part {
 }
 
 /// Parses the condition that follows a PartiQL statement's WHERE.
-pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Condition, ValidationError> {
+pub(super) fn parse(cursor: &mut TokenCursor<'_>) -> Result<Condition, ValidationError> {
     let mut builder = ConditionBuilder::default();
     or(cursor, &mut builder)?;
     Ok(builder.build())
 }
 
-fn or(cursor: &mut Cursor<'_>, builder: &mut ConditionBuilder<'_>) -> Result<(), ValidationError> {
+fn or(
+    cursor: &mut TokenCursor<'_>,
+    builder: &mut ConditionBuilder<'_>,
+) -> Result<(), ValidationError> {
     and(cursor, builder)?;
     while cursor.take_word("OR") {
         and(cursor, builder)?;
-        builder.join(Step::Or);
+        builder.join(ConditionInstruction::Or);
     }
     Ok(())
 }
 
-fn and(cursor: &mut Cursor<'_>, builder: &mut ConditionBuilder<'_>) -> Result<(), ValidationError> {
+fn and(
+    cursor: &mut TokenCursor<'_>,
+    builder: &mut ConditionBuilder<'_>,
+) -> Result<(), ValidationError> {
     not(cursor, builder)?;
     while cursor.take_word("AND") {
         not(cursor, builder)?;
-        builder.join(Step::And);
+        builder.join(ConditionInstruction::And);
     }
     Ok(())
 }
 
-fn not(cursor: &mut Cursor<'_>, builder: &mut ConditionBuilder<'_>) -> Result<(), ValidationError> {
+fn not(
+    cursor: &mut TokenCursor<'_>,
+    builder: &mut ConditionBuilder<'_>,
+) -> Result<(), ValidationError> {
     let mut negated = false;
     while cursor.take_word("NOT") {
         negated = !negated;
     }
     comparison(cursor, builder)?;
     if negated {
-        builder.join(Step::Not);
+        builder.join(ConditionInstruction::Not);
     }
     Ok(())
 }
 
 fn comparison(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<(), ValidationError> {
     match part(cursor, builder)? {
-        Part::Condition => compared_with_truth(cursor, builder),
-        Part::Operand(left) => compare(cursor, builder, left),
+        WhereSubexpression::Condition => compared_with_truth(cursor, builder),
+        WhereSubexpression::Operand(left) => compare(cursor, builder, left),
     }
 }
 
 /// Parses a comparison with a Boolean: `attribute_exists(a) = true` means the same as `attribute_exists(a)`.
 fn compared_with_truth(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<(), ValidationError> {
     let Some(equal) = truth_comparator(cursor) else {
@@ -112,12 +123,12 @@ fn compared_with_truth(
         return Err(unexpected());
     };
     if equal != wanted {
-        builder.join(Step::Not);
+        builder.join(ConditionInstruction::Not);
     }
     Ok(())
 }
 
-fn truth_comparator(cursor: &Cursor<'_>) -> Option<bool> {
+fn truth_comparator(cursor: &TokenCursor<'_>) -> Option<bool> {
     match cursor.peek() {
         Token::Symbol("=") => Some(true),
         Token::Symbol("<>" | "!=") => Some(false),
@@ -126,7 +137,7 @@ fn truth_comparator(cursor: &Cursor<'_>) -> Option<bool> {
 }
 
 fn compare(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
     left: Operand,
 ) -> Result<(), ValidationError> {
@@ -155,12 +166,12 @@ fn compare(
             .map_err(ValidationError::new);
     }
     if negated {
-        builder.join(Step::Not);
+        builder.join(ConditionInstruction::Not);
     }
     Ok(())
 }
 
-fn comparator(cursor: &mut Cursor<'_>) -> Option<Comparator> {
+fn comparator(cursor: &mut TokenCursor<'_>) -> Option<Comparator> {
     let comparator = match cursor.peek() {
         Token::Symbol("=") => Comparator::Eq,
         Token::Symbol("<>" | "!=") => Comparator::Ne,
@@ -176,7 +187,7 @@ fn comparator(cursor: &mut Cursor<'_>) -> Option<Comparator> {
 
 /// `IS [NOT] MISSING`, `IS [NOT] NULL` and the like. A missing attribute has no type.
 fn is(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
     left: Operand,
 ) -> Result<(), ValidationError> {
@@ -189,21 +200,21 @@ fn is(
     };
     let word = word.to_ascii_uppercase();
     if word == "MISSING" {
-        builder.test(Test::Missing(path));
+        builder.test(ConditionPredicate::Missing(path));
     } else {
         let found = TYPES.iter().find(|(name, _)| *name == word);
         let (_, type_name) = found.ok_or_else(unexpected)?;
-        builder.test(Test::HasType(path, (*type_name).to_owned()));
+        builder.test(ConditionPredicate::HasType(path, (*type_name).to_owned()));
     }
     if negated {
-        builder.join(Step::Not);
+        builder.join(ConditionInstruction::Not);
     }
     Ok(())
 }
 
 /// Parses the values after IN, in brackets or in parentheses. A single `?` parameter may be the whole list.
 fn in_list(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<Vec<Operand>, ValidationError> {
     if cursor.is_symbol("(") {
@@ -225,54 +236,58 @@ fn in_list(
 }
 
 fn operand(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<Operand, ValidationError> {
     match part(cursor, builder)? {
-        Part::Operand(operand) => Ok(operand),
-        Part::Condition => Err(unexpected()),
+        WhereSubexpression::Operand(operand) => Ok(operand),
+        WhereSubexpression::Condition => Err(unexpected()),
     }
 }
 
 fn part(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
-) -> Result<Part, ValidationError> {
+) -> Result<WhereSubexpression, ValidationError> {
     if cursor.is_symbol("(") {
         return parenthesised(cursor, builder);
     }
     if literal::is_next(cursor) {
         let value = literal::value(cursor)?;
-        return Ok(Part::Operand(Operand::Value(builder.values.add(value))));
+        return Ok(WhereSubexpression::Operand(Operand::Value(
+            builder.values.add(value),
+        )));
     }
     let is_call = matches!(cursor.peek(), Token::Word(_))
         && matches!(cursor.peek_second(), Token::Symbol("("));
     if is_call {
         return call(cursor, builder);
     }
-    Ok(Part::Operand(Operand::Path(cursor.path()?)))
+    Ok(WhereSubexpression::Operand(Operand::Path(cursor.path()?)))
 }
 
 /// Parses a parenthesized part, which is an operand if it holds only an operand.
 fn parenthesised(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
-) -> Result<Part, ValidationError> {
+) -> Result<WhereSubexpression, ValidationError> {
     cursor.expect_symbol("(")?;
     cursor.descend()?;
     let found = if cursor.is_word("NOT") {
         or(cursor, builder)?;
-        Part::Condition
+        WhereSubexpression::Condition
     } else {
         match part(cursor, builder)? {
-            Part::Operand(operand) if cursor.is_symbol(")") => Part::Operand(operand),
+            WhereSubexpression::Operand(operand) if cursor.is_symbol(")") => {
+                WhereSubexpression::Operand(operand)
+            }
             first => {
                 match first {
-                    Part::Operand(left) => compare(cursor, builder, left)?,
-                    Part::Condition => compared_with_truth(cursor, builder)?,
+                    WhereSubexpression::Operand(left) => compare(cursor, builder, left)?,
+                    WhereSubexpression::Condition => compared_with_truth(cursor, builder)?,
                 }
                 rest_of_or(cursor, builder)?;
-                Part::Condition
+                WhereSubexpression::Condition
             }
         }
     };
@@ -283,24 +298,24 @@ fn parenthesised(
 
 /// Parses the rest of a parenthesized condition after its first comparison.
 fn rest_of_or(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
 ) -> Result<(), ValidationError> {
     while cursor.take_word("AND") {
         not(cursor, builder)?;
-        builder.join(Step::And);
+        builder.join(ConditionInstruction::And);
     }
     while cursor.take_word("OR") {
         and(cursor, builder)?;
-        builder.join(Step::Or);
+        builder.join(ConditionInstruction::Or);
     }
     Ok(())
 }
 
 fn call(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut TokenCursor<'_>,
     builder: &mut ConditionBuilder<'_>,
-) -> Result<Part, ValidationError> {
+) -> Result<WhereSubexpression, ValidationError> {
     let mark = cursor.mark();
     let name = cursor.name()?.to_ascii_lowercase();
     let Some((name, wanted)) = FUNCTIONS.iter().find(|(known, _)| *known == name) else {
@@ -327,11 +342,11 @@ fn call(
     if *name == "size" {
         return builder
             .size(first)
-            .map(Part::Operand)
+            .map(WhereSubexpression::Operand)
             .map_err(ValidationError::new);
     }
     builder
         .function(name, first, operands.next())
         .map_err(ValidationError::new)?;
-    Ok(Part::Condition)
+    Ok(WhereSubexpression::Condition)
 }

@@ -4,7 +4,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-mod texts;
+mod arbitrary_text;
 mod values;
 
 use std::fmt::Debug;
@@ -16,8 +16,8 @@ use proptest::test_runner::{Config, TestRunner};
 
 /// The fuzz targets.
 const FUZZERS: [(&str, fn()); 5] = [
-    ("the parsers of expressions", texts::expressions),
-    ("the parser of statements", texts::statements),
+    ("the parsers of expressions", arbitrary_text::expressions),
+    ("the parser of statements", arbitrary_text::statements),
     ("the decoder of JSON", values::json_is_read),
     ("the codec of numbers", values::numbers_are_read),
     ("the codec of keys", values::keys_are_read),

@@ -5,13 +5,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
 use crate::error::StoreError;
-use crate::{page, record};
+use crate::{record, result_page};
 
 /// An encoded item, decoded only on demand.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Image(pub(crate) Bytes);
+pub struct EncodedItem(pub(crate) Bytes);
 
-impl Image {
+impl EncodedItem {
     /// The item.
     ///
     /// # Errors
@@ -23,19 +23,19 @@ impl Image {
 
 /// One change of one item, for streams and backups. A before or after image that none of them requested is present, but empty.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Change {
+pub struct ItemChange {
     /// The change's timestamp: the earliest point in time whose restore includes it.
     pub stamp_ms: u64,
     pub(crate) key: Bytes,
     /// The item before the change; none if it did not exist.
-    pub old: Option<Image>,
+    pub old: Option<EncodedItem>,
     /// The item after the change; none if it does not exist then.
-    pub new: Option<Image>,
+    pub new: Option<EncodedItem>,
     /// Whether the item was deleted because it had expired.
     pub by_service: bool,
 }
 
-impl Change {
+impl ItemChange {
     /// The changed item's encoded storage key.
     #[must_use]
     pub fn row(&self) -> &[u8] {
@@ -47,7 +47,7 @@ impl Change {
     /// # Errors
     /// When the key is not one of this schema.
     pub fn keys(&self, schema: &KeySchema) -> Result<Item, StoreError> {
-        page::decode_parts(std::slice::from_ref(schema), self.row())
+        result_page::decode_parts(std::slice::from_ref(schema), self.row())
     }
 
     /// The change's approximate size in bytes.
@@ -61,9 +61,9 @@ impl Change {
 /// A row of the change log. Rows without a change mark the start and end of shards, so that empty shards have sequence numbers
 /// and age out.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Entry {
+pub(super) struct ChangeLogEntry {
     /// The partition's monotonic clock when this change log row was written. The commit timestamp of a transaction in the row may
     /// be lower.
     pub(super) at_ms: u64,
-    pub(super) change: Option<Change>,
+    pub(super) change: Option<ItemChange>,
 }

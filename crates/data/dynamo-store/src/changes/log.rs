@@ -2,29 +2,29 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::spec::{PartitionId, SourceId};
+use crate::partition_spec::{GsiSenderId, PartitionId};
 
 /// A sequence number in one partition's change log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Sequence(pub u64);
+pub struct ChangeSequence(pub u64);
 
-impl Sequence {
+impl ChangeSequence {
     /// The next sequence number.
     #[must_use]
-    pub fn next(self) -> Sequence {
-        Sequence(self.0.saturating_add(1))
+    pub fn next(self) -> ChangeSequence {
+        ChangeSequence(self.0.saturating_add(1))
     }
 }
 
 /// Identifies a consumer of a table's changes (a stream or a backup) by its creation time in milliseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct TapId(pub u64);
+pub struct ChangeConsumerId(pub u64);
 
 /// A consumer of a table's changes: a stream or a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tap {
+pub struct ChangeConsumer {
     /// The id of this change consumer (a stream or a backup).
-    pub id: TapId,
+    pub id: ChangeConsumerId,
     /// Whether this stream or backup receives further changes of the table. Once closed, it keeps the changes that it has.
     pub is_open: bool,
     /// Whether this stream or backup needs the item's image before each change.
@@ -35,11 +35,11 @@ pub struct Tap {
 
 /// All consumers of a table's changes: its streams and backups.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Taps {
+pub struct ChangeConsumers {
     /// Incremented whenever the list of a table's streams and backups changes, so that a delayed older list is ignored.
     pub revision: u64,
     /// The consumers: streams and backups.
-    pub list: Vec<Tap>,
+    pub list: Vec<ChangeConsumer>,
 }
 
 /// Identifies a shard of a DynamoDB stream. A parent shard's id sorts before its children's.
@@ -55,32 +55,32 @@ pub struct ShardId {
 
 /// A stream shard: the changes that one partition keeps for one stream or backup, between two partition splits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Shard {
+pub struct StreamShard {
     /// The stream or backup that owns the shard.
-    pub tap: TapId,
+    pub tap: ChangeConsumerId,
     /// The shard's id.
     pub id: ShardId,
     /// The parent shard, which covered this shard's items before it.
     pub parent: Option<ShardId>,
     /// The shard's first sequence number.
-    pub first: Sequence,
+    pub first: ChangeSequence,
     /// The trim horizon: the first sequence number that the consumer has not released.
-    pub kept: Sequence,
+    pub kept: ChangeSequence,
     /// The shard's last sequence number; none while it is open.
-    pub last: Option<Sequence>,
+    pub last: Option<ChangeSequence>,
 }
 
 /// The metadata of a partition's change log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeLog {
     /// The streams and backups that read this change log.
-    pub taps: Taps,
+    pub taps: ChangeConsumers,
     /// The shards of the streams and backups that read this change log, oldest first.
-    pub shards: Vec<Shard>,
+    pub shards: Vec<StreamShard>,
     /// The sequence number of the oldest stored row of the change log.
-    pub(crate) first: Sequence,
+    pub(crate) first: ChangeSequence,
     /// The sequence number of the next change.
-    pub next: Sequence,
+    pub next: ChangeSequence,
     /// The change log's clock: no change so far has a later timestamp, and no later write gets an earlier one.
     pub clock_ms: u64,
 }
@@ -94,7 +94,7 @@ impl ChangeLog {
 
     /// The first sequence number that the change log retains for a stream or backup.
     #[must_use]
-    pub fn kept(&self, tap: TapId) -> Option<Sequence> {
+    pub fn kept(&self, tap: ChangeConsumerId) -> Option<ChangeSequence> {
         self.shards
             .iter()
             .find(|shard| shard.tap == tap)
@@ -107,7 +107,7 @@ impl ChangeLog {
         self.first < self.needed()
     }
 
-    pub(super) fn needed(&self) -> Sequence {
+    pub(super) fn needed(&self) -> ChangeSequence {
         self.shards
             .iter()
             .map(|shard| shard.kept)
@@ -116,7 +116,7 @@ impl ChangeLog {
     }
 
     /// Sets the streams and backups that read the change log, and opens or closes their shards at the next sequence number.
-    pub(super) fn set_taps(&mut self, taps: Taps, own: SourceId) {
+    pub(super) fn set_consumers(&mut self, taps: ChangeConsumers, own: GsiSenderId) {
         self.shards
             .retain(|shard| taps.list.iter().any(|tap| tap.id == shard.tap));
         for tap in &taps.list {
@@ -134,7 +134,7 @@ impl ChangeLog {
     }
 
     /// Closes the open stream shards at the next sequence number, and returns them.
-    pub(super) fn close_all(&mut self) -> Vec<Shard> {
+    pub(super) fn close_all(&mut self) -> Vec<StreamShard> {
         let open = self.shards.iter_mut().filter(|shard| shard.last.is_none());
         open.map(|shard| {
             shard.last = Some(self.next);
@@ -143,7 +143,12 @@ impl ChangeLog {
         .collect()
     }
 
-    pub(super) fn open(&mut self, tap: TapId, own: SourceId, parent: Option<ShardId>) {
+    pub(super) fn open(
+        &mut self,
+        tap: ChangeConsumerId,
+        own: GsiSenderId,
+        parent: Option<ShardId>,
+    ) {
         let id = ShardId {
             opened_ms: self
                 .clock_ms
@@ -151,7 +156,7 @@ impl ChangeLog {
             partition: own.partition,
             generation: own.generation,
         };
-        self.shards.push(Shard {
+        self.shards.push(StreamShard {
             tap,
             id,
             parent,
@@ -161,7 +166,7 @@ impl ChangeLog {
         });
     }
 
-    pub(super) fn release(&mut self, tap: TapId, before: Sequence) {
+    pub(super) fn release(&mut self, tap: ChangeConsumerId, before: ChangeSequence) {
         for shard in self.shards.iter_mut().filter(|shard| shard.tap == tap) {
             shard.kept = shard.kept.max(before.min(self.next));
         }

@@ -12,6 +12,9 @@ mod log;
 mod read;
 mod write;
 
-pub use change::{Change, Image};
-pub use log::{ChangeLog, Sequence, Shard, ShardId, Tap, TapId, Taps};
-pub use read::{ChangePage, Extent};
+pub use change::{EncodedItem, ItemChange};
+pub use log::{
+    ChangeConsumer, ChangeConsumerId, ChangeConsumers, ChangeLog, ChangeSequence, ShardId,
+    StreamShard,
+};
+pub use read::{ChangeLogExtent, ChangePage};

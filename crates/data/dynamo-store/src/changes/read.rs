@@ -4,14 +4,14 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, Entry, Image};
-use super::log::{ChangeLog, Sequence};
+use super::change::{ChangeLogEntry, EncodedItem, ItemChange};
+use super::log::{ChangeLog, ChangeSequence};
 use crate::bytes::Bytes;
 use crate::error::{ReadError, StoreError};
-use crate::layout::{self, Space};
-use crate::partition::{Partition, Shared};
+use crate::key_layout::{self, RowKind};
+use crate::partition::{Partition, SharedDatabase};
+use crate::partition_spec::{HashRange, PartitionId, position_of};
 use crate::record;
-use crate::spec::{HashRange, PartitionId, position_of};
 
 /// The maximum size of one page read from a partition's change log, as in AWS's `GetRecords`.
 const PAGE_BYTES_MAX: usize = 1 << 20;
@@ -20,14 +20,14 @@ const PAGE_BYTES_MAX: usize = 1 << 20;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangePage {
     /// The changes with their sequence numbers.
-    pub changes: Vec<(Sequence, Change)>,
+    pub changes: Vec<(ChangeSequence, ItemChange)>,
     /// Where the next page begins.
-    pub next: Sequence,
+    pub next: ChangeSequence,
 }
 
 /// A consistent snapshot of a partition's hash range and change log metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Extent {
+pub struct ChangeLogExtent {
     /// The partition's id.
     pub partition: PartitionId,
     /// The partition's hash range.
@@ -42,8 +42,8 @@ pub struct Extent {
 }
 
 impl ChangeLog {
-    pub(crate) fn load(shared: &Shared, id: PartitionId) -> Result<ChangeLog, StoreError> {
-        let stored = shared.rows.get(layout::change_log_row(id))?;
+    pub(crate) fn load(shared: &SharedDatabase, id: PartitionId) -> Result<ChangeLog, StoreError> {
+        let stored = shared.rows.get(key_layout::change_log_row(id))?;
         stored.map_or(Ok(ChangeLog::default()), |bytes| {
             record::decode(&bytes, "log of changes")
         })
@@ -61,7 +61,7 @@ impl Partition {
     ///
     /// # Errors
     /// When the store failed.
-    pub fn extent(&self) -> Result<Extent, StoreError> {
+    pub fn extent(&self) -> Result<ChangeLogExtent, StoreError> {
         let _one = self.inner.applying();
         let state = self.inner.serving()?;
         let locks = if state.head.locks == 0 {
@@ -70,7 +70,7 @@ impl Partition {
             self.locks(u64::MAX)?
         };
         let log = state.head.log.clone();
-        Ok(Extent {
+        Ok(ChangeLogExtent {
             partition: self.inner.id,
             range: state.spec().range,
             outbox: state.head.outbox_len,
@@ -88,7 +88,7 @@ impl Partition {
     /// When the store failed.
     pub fn changes(
         &self,
-        range: Range<Sequence>,
+        range: Range<ChangeSequence>,
         limit: usize,
     ) -> Result<Option<ChangePage>, StoreError> {
         self.inner.serving()?;
@@ -101,7 +101,7 @@ impl Partition {
             let Some(entry) = self.entry(page.next)? else {
                 return Ok(None);
             };
-            bytes += entry.change.as_ref().map_or(0, Change::bytes);
+            bytes += entry.change.as_ref().map_or(0, ItemChange::bytes);
             if bytes > PAGE_BYTES_MAX && !page.changes.is_empty() {
                 break;
             }
@@ -118,15 +118,15 @@ impl Partition {
     /// When the store failed.
     pub fn first_change_since(
         &self,
-        range: Range<Sequence>,
+        range: Range<ChangeSequence>,
         at_ms: u64,
-    ) -> Result<Sequence, StoreError> {
+    ) -> Result<ChangeSequence, StoreError> {
         let mut low = range.start.0;
         let mut high = range.end.0;
         while low < high {
             let middle = low.midpoint(high);
             if self
-                .entry(Sequence(middle))?
+                .entry(ChangeSequence(middle))?
                 .is_none_or(|entry| entry.at_ms < at_ms)
             {
                 low = middle + 1;
@@ -134,16 +134,16 @@ impl Partition {
                 high = middle;
             }
         }
-        Ok(Sequence(low))
+        Ok(ChangeSequence(low))
     }
 
-    fn entry(&self, sequence: Sequence) -> Result<Option<Entry>, StoreError> {
+    fn entry(&self, sequence: ChangeSequence) -> Result<Option<ChangeLogEntry>, StoreError> {
         let inner = &self.inner;
         let stored = inner.found(
             inner
                 .shared
                 .rows
-                .get(layout::change_row(inner.id, sequence)),
+                .get(key_layout::change_row(inner.id, sequence)),
         )?;
         stored
             .map(|bytes| inner.poison_on_error(record::decode(&bytes, "change")))
@@ -155,14 +155,14 @@ impl Partition {
     ///
     /// # Errors
     /// When the row belongs to another partition, or the store failed.
-    pub fn copy_from(&self, row: &[u8]) -> Result<(Vec<Change>, Option<Vec<u8>>), ReadError> {
+    pub fn copy_from(&self, row: &[u8]) -> Result<(Vec<ItemChange>, Option<Vec<u8>>), ReadError> {
         let mut items = Vec::new();
         let next = self.page_from(row, |key, image| {
-            items.push(Change {
+            items.push(ItemChange {
                 stamp_ms: 0,
                 key: Bytes(key.to_vec()),
                 old: None,
-                new: Some(Image(Bytes(image.to_vec()))),
+                new: Some(EncodedItem(Bytes(image.to_vec()))),
                 by_service: false,
             });
             Ok(())
@@ -184,12 +184,12 @@ impl Partition {
         if !position_of(row).is_some_and(|position| spec.range.contains(position)) {
             return Err(ReadError::WrongPartition);
         }
-        let (_, to) = layout::positions(spec.table, Space::Items, spec.range);
-        let prefix = layout::space(spec.table, Space::Items).len();
+        let (_, to) = key_layout::positions(spec.table, RowKind::Items, spec.range);
+        let prefix = key_layout::space(spec.table, RowKind::Items).len();
         let mut bytes = 0;
         for found in db_snapshot.range(
             &self.inner.shared.rows,
-            layout::row(spec.table, Space::Items, row)..to,
+            key_layout::row(spec.table, RowKind::Items, row)..to,
         ) {
             let (key, image) = self
                 .inner

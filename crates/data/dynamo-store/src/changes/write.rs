@@ -1,14 +1,14 @@
 //! Applies the Raft log entries that append to a partition's change log, and trim it.
 
-use super::change::{Change, Entry, Image};
-use super::log::{ChangeLog, Sequence, TapId, Taps};
+use super::change::{ChangeLogEntry, EncodedItem, ItemChange};
+use super::log::{ChangeConsumerId, ChangeConsumers, ChangeLog, ChangeSequence};
 use crate::bytes::Bytes;
-use crate::effect::{Outcome, WriteEffect};
 use crate::error::StoreError;
-use crate::layout::{self, Space};
+use crate::key_layout::{self, RowKind};
+use crate::log_effect::{ApplyOutcome, WriteEffect};
+use crate::partition_spec::{GsiSenderId, PartitionId};
 use crate::record;
-use crate::spec::{PartitionId, SourceId};
-use crate::work::Work;
+use crate::write_batch::StagedWriteBatch;
 
 /// Maximum change log rows that one Raft log entry deletes, since client writes wait behind it.
 const SWEPT_MAX: u64 = 2_048;
@@ -17,27 +17,27 @@ const SWEPT_MAX: u64 = 2_048;
 fn append(
     log: &mut ChangeLog,
     partition: PartitionId,
-    change: Option<Change>,
+    change: Option<ItemChange>,
 ) -> (Vec<u8>, Vec<u8>) {
-    let row = layout::change_row(partition, log.next);
+    let row = key_layout::change_row(partition, log.next);
     log.next = log.next.next();
     (
         row,
-        record::encode(&Entry {
+        record::encode(&ChangeLogEntry {
             at_ms: log.clock_ms,
             change,
         }),
     )
 }
 
-impl Work<'_> {
-    fn append(&mut self, change: Option<Change>) {
+impl StagedWriteBatch<'_> {
+    fn append(&mut self, change: Option<ItemChange>) {
         let (row, entry) = append(&mut self.head.log, self.inner.id, change);
         self.put(row, entry);
     }
 
-    fn source(&self, partition: PartitionId) -> SourceId {
-        SourceId {
+    fn source(&self, partition: PartitionId) -> GsiSenderId {
+        GsiSenderId {
             partition,
             generation: self.described.generation,
         }
@@ -48,7 +48,11 @@ impl Work<'_> {
         Ok(match (&write.image, write.old_bytes) {
             (None, None) => true,
             (Some(new), Some(bytes)) if bytes == write.new_bytes && self.head.sharing.is_used() => {
-                let old = self.get(&layout::row(self.spec().table, Space::Items, &write.key.0))?;
+                let old = self.get(&key_layout::row(
+                    self.spec().table,
+                    RowKind::Items,
+                    &write.key.0,
+                ))?;
                 old.is_some_and(|old| record::is_same_item(&old, &new.0))
             }
             _ => false,
@@ -71,9 +75,11 @@ impl Work<'_> {
         let stamp_ms = stamp_ms.unwrap_or(log.clock_ms.max(write.version >> 16));
         log.clock_ms = log.clock_ms.max(stamp_ms);
         let old = match write.old_bytes {
-            Some(_) if wants_old => {
-                self.get(&layout::row(self.spec().table, Space::Items, &write.key.0))?
-            }
+            Some(_) if wants_old => self.get(&key_layout::row(
+                self.spec().table,
+                RowKind::Items,
+                &write.key.0,
+            ))?,
             there => there.map(|_| Vec::new()),
         };
         let new = write.image.as_ref().map(|image| {
@@ -83,17 +89,17 @@ impl Work<'_> {
                 Bytes::default()
             }
         });
-        self.append(Some(Change {
+        self.append(Some(ItemChange {
             stamp_ms,
             key: write.key.clone(),
-            old: old.map(Bytes).map(Image),
-            new: new.map(Image),
+            old: old.map(Bytes).map(EncodedItem),
+            new: new.map(EncodedItem),
             by_service: write.by_service,
         }));
         Ok(())
     }
 
-    pub(crate) fn apply_taps(&mut self, taps: Taps, clock_ms: u64) -> Outcome {
+    pub(crate) fn apply_taps(&mut self, taps: ChangeConsumers, clock_ms: u64) -> ApplyOutcome {
         let own = self.source(self.inner.id);
         let log = &mut self.head.log;
         let is_newer = taps.revision > log.taps.revision;
@@ -101,23 +107,29 @@ impl Work<'_> {
             log.clock_ms = log.clock_ms.max(clock_ms);
         }
         if is_newer {
-            log.set_taps(taps, own);
+            log.set_consumers(taps, own);
             self.append(None);
         }
-        Outcome::Applied
+        ApplyOutcome::Applied
     }
 
-    pub(crate) fn apply_release(&mut self, taps: &[(TapId, Sequence)]) -> Outcome {
+    pub(crate) fn apply_release(
+        &mut self,
+        taps: &[(ChangeConsumerId, ChangeSequence)],
+    ) -> ApplyOutcome {
         let log = &mut self.head.log;
         for (tap, before) in taps {
             log.release(*tap, *before);
         }
         let swept = log.first.0..log.needed().0.min(log.first.0 + SWEPT_MAX);
-        log.first = Sequence(swept.end);
+        log.first = ChangeSequence(swept.end);
         for sequence in swept {
-            self.remove(layout::change_row(self.inner.id, Sequence(sequence)));
+            self.remove(key_layout::change_row(
+                self.inner.id,
+                ChangeSequence(sequence),
+            ));
         }
-        Outcome::Applied
+        ApplyOutcome::Applied
     }
 
     /// On a partition split, closes the open stream shards, and opens a child of each in both halves. Returns the upper half's

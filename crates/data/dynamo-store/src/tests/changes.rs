@@ -2,27 +2,30 @@
 
 use super::fixture::*;
 
-const TAP: TapId = TapId(5);
+const TAP: ChangeConsumerId = ChangeConsumerId(5);
 
 fn set_taps(partition: &Partition, revision: u64, open: &[bool], clock_ms: u64) {
-    let tap = |(is_open, id): (&bool, u64)| Tap {
-        id: TapId(id),
+    let tap = |(is_open, id): (&bool, u64)| ChangeConsumer {
+        id: ChangeConsumerId(id),
         is_open: *is_open,
         old_images: true,
         new_images: true,
     };
-    let taps = Taps {
+    let taps = ChangeConsumers {
         revision,
         list: open.iter().zip(TAP.0..).map(tap).collect(),
     };
-    apply(partition, &Effect::SetTaps { taps, clock_ms }.encode());
+    apply(
+        partition,
+        &PartitionEffect::SetTaps { taps, clock_ms }.encode(),
+    );
 }
 
 fn set(name: &str, n: u32) -> WriteOp {
     update(name, 1, "SET n = :n", &format!(r#"{{":n":{{"N":"{n}"}}}}"#))
 }
 
-fn changes(partition: &Partition) -> Vec<Change> {
+fn changes(partition: &Partition) -> Vec<ItemChange> {
     let log = partition.change_log();
     let page = partition
         .changes(log.first..log.next, usize::MAX)
@@ -33,7 +36,7 @@ fn changes(partition: &Partition) -> Vec<Change> {
 
 #[test]
 fn only_an_open_tap_gets_changes_and_a_late_word_does_not_open_it_again() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     write(&partition, &set("a", 1));
     assert_eq!(partition.change_log(), ChangeLog::default());
@@ -53,27 +56,27 @@ fn only_an_open_tap_gets_changes_and_a_late_word_does_not_open_it_again() {
 
 #[test]
 fn a_change_stays_until_every_tap_has_released_it() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     set_taps(&partition, 1, &[true, true], 0);
     write(&partition, &set("a", 1));
     let end = partition.change_log().next;
-    for (tap, left) in [(TAP, 1), (TapId(6), 0)] {
+    for (tap, left) in [(TAP, 1), (ChangeConsumerId(6), 0)] {
         apply(
             &partition,
-            &Effect::Release {
+            &PartitionEffect::Release {
                 taps: vec![(tap, end)],
             }
             .encode(),
         );
         assert_eq!(changes(&partition).len(), left);
     }
-    assert_eq!(partition.changes(Sequence(0)..end, 9).unwrap(), None);
+    assert_eq!(partition.changes(ChangeSequence(0)..end, 9).unwrap(), None);
 }
 
 #[test]
 fn a_prepared_transaction_holds_the_settled_point_in_time_back_and_keeps_its_stamp() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     let ops = [set("a", 1)];
     let txn = TxnId(1);
@@ -85,7 +88,7 @@ fn a_prepared_transaction_holds_the_settled_point_in_time_back_and_keeps_its_sta
     assert_eq!(partition.extent().unwrap().settled_ms, 2_000);
     apply(
         &partition,
-        &Effect::CommitAt {
+        &PartitionEffect::CommitAt {
             txn,
             stamp_ms: 2_500,
         }
@@ -105,13 +108,13 @@ fn a_prepared_transaction_holds_the_settled_point_in_time_back_and_keeps_its_sta
 
 #[test]
 fn shards_and_changes_outlive_a_split_a_snapshot_and_a_start() {
-    let Home { store, folder } = Home::open();
+    let TempStore { store, folder } = TempStore::open();
     let left = store.create(PartitionId(1), plain_spec()).unwrap();
     set_taps(&left, 1, &[true], 0);
     write(&left, &set("a", 1));
     apply(
         &left,
-        &Effect::Split {
+        &PartitionEffect::Split {
             at: 1,
             right: PartitionId(2),
             right_items: 1,
@@ -127,7 +130,7 @@ fn shards_and_changes_outlive_a_split_a_snapshot_and_a_start() {
         assert!(child.first > parent.last.unwrap() && child.id > parent.id);
     }
     let seen = |partition: &Partition| (partition.change_log(), changes(partition));
-    let other = Home::open();
+    let other = TempStore::open();
     let mut snapshot = Vec::new();
     let copy = other.base(1);
     let mark = left.write_snapshot(&mut snapshot).unwrap();
@@ -138,7 +141,7 @@ fn shards_and_changes_outlive_a_split_a_snapshot_and_a_start() {
     let before = [seen(&left), seen(&right)];
     store.flush().unwrap();
     drop((left, right, store));
-    let store = Store::open(folder.path()).unwrap();
+    let store = PartitionStore::open(folder.path()).unwrap();
     assert_eq!(
         [1, 2].map(|id| seen(&store.partition(PartitionId(id)).unwrap().unwrap())),
         before

@@ -19,7 +19,7 @@ pub(crate) fn copy(from: &Path, to: &Path) {
 
 /// Raft log entries of all kinds, as a leader builds them.
 fn effects() -> Vec<Vec<u8>> {
-    let home = Home::open();
+    let home = TempStore::open();
     let leader = home.base(1);
     let mut effects = Vec::new();
     let mut done = |effect: Vec<u8>| {
@@ -35,8 +35,8 @@ fn effects() -> Vec<Vec<u8>> {
     }
     done(evaluate(&leader, &delete("p", 3)).unwrap().effect.unwrap());
     for (txn, end) in [
-        (TxnId(1), Effect::Commit { txn: TxnId(1) }),
-        (TxnId(2), Effect::Abort { txn: TxnId(2) }),
+        (TxnId(1), PartitionEffect::Commit { txn: TxnId(1) }),
+        (TxnId(2), PartitionEffect::Abort { txn: TxnId(2) }),
     ] {
         let ops = [
             delete("p", 1),
@@ -46,27 +46,27 @@ fn effects() -> Vec<Vec<u8>> {
         done(leader.prepare(1_000, txn, &ops, &latch).unwrap().effect);
         done(end.encode());
     }
-    done(Effect::TrimOutbox { upto: 4 }.encode());
-    let set = Effect::SetIndexes {
+    done(PartitionEffect::TrimOutbox { upto: 4 }.encode());
+    let set = PartitionEffect::SetIndexes {
         global_indexes: base_spec().global_indexes,
         ttl_attribute: Some(String::from("a")),
     };
     done(set.encode());
-    let fill = Effect::Backfill {
+    let fill = PartitionEffect::Backfill {
         index: GLOBAL,
         after: None,
         limit: 3,
     };
     done(fill.encode());
     done(evaluate(&leader, &delete("p", 0)).unwrap().effect.unwrap());
-    let split = Effect::Split {
+    let split = PartitionEffect::Split {
         at: 1 << 63,
         right: PartitionId(9),
         right_items: 2,
         right_bytes: 40,
     };
     done(split.encode());
-    done(Effect::TrimOutbox { upto: 6 }.encode());
+    done(PartitionEffect::TrimOutbox { upto: 6 }.encode());
     effects
 }
 
@@ -89,7 +89,7 @@ fn replicas_are_the_same_however_effects_are_batched() {
     let dumps: Vec<_> = [1, 3, effects.len()]
         .into_iter()
         .map(|batch| {
-            let home = Home::open();
+            let home = TempStore::open();
             let partition = home.base(1);
             apply_from(&partition, &effects, batch);
             dump(&partition)
@@ -103,7 +103,7 @@ fn replicas_are_the_same_however_effects_are_batched() {
 #[ignore = "slow"]
 fn after_a_crash_at_any_step_the_log_gives_the_same_rows() {
     let effects = effects();
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     home.store.flush().unwrap();
     let copies = TempDir::new().unwrap();
@@ -128,7 +128,7 @@ fn after_a_crash_at_any_step_the_log_gives_the_same_rows() {
     let wanted = dump(&partition);
     let mut behind = 0;
     for at in 0..effects.len() {
-        let store = Store::open(&copies.path().join(at.to_string())).unwrap();
+        let store = PartitionStore::open(&copies.path().join(at.to_string())).unwrap();
         let again = store.partition(PartitionId(1)).unwrap().unwrap();
         behind +=
             usize::from(again.mark().unwrap() != Some((at as u64 + 1).to_be_bytes().to_vec()));
@@ -141,33 +141,37 @@ fn after_a_crash_at_any_step_the_log_gives_the_same_rows() {
 
 #[test]
 fn the_same_mark_applies_once() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     let op = put(r#"{"pk":{"S":"p"},"sk":{"N":"1"},"g":{"S":"g"},"a":{"N":"1"}}"#);
     let effect = evaluate(&partition, &op).unwrap().effect.unwrap();
     partition.apply(&[&effect], b"m").unwrap();
     let before = dump(&partition);
     let outcomes = partition.apply(&[&effect], b"m").unwrap();
-    assert_eq!(Outcome::decode(&outcomes[0]).unwrap(), Outcome::Ignored);
+    assert_eq!(
+        ApplyOutcome::decode(&outcomes[0]).unwrap(),
+        ApplyOutcome::Ignored
+    );
     assert_eq!(dump(&partition), before);
 }
 
 #[test]
 fn a_removal_that_was_cut_short_ends_when_the_store_opens() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     write(
         &partition,
         &put(r#"{"pk":{"S":"p"},"sk":{"N":"1"},"a":{"N":"1"}}"#),
     );
-    let removing = crate::partition::Head::empty(crate::partition::Status::Removing);
-    let row = crate::layout::head_row(PartitionId(1));
+    let removing =
+        crate::partition::AppliedMetadata::empty(crate::partition::PartitionStatus::Removing);
+    let row = crate::key_layout::head_row(PartitionId(1));
     let rows = &partition.inner.shared.rows;
     rows.insert(row, crate::record::encode(&removing)).unwrap();
     home.store.flush().unwrap();
-    let Home { store, folder } = home;
+    let TempStore { store, folder } = home;
     drop((store, partition));
-    let store = Store::open(folder.path()).unwrap();
+    let store = PartitionStore::open(folder.path()).unwrap();
     assert!(store.partitions().is_empty());
     let other = store.create(PartitionId(2), index_spec()).unwrap();
     assert_eq!(dump(&other).len(), 2);
@@ -183,7 +187,7 @@ mod damage {
         #[test]
         fn a_damaged_effect_is_an_error_or_another_effect(at in 0_usize..4_096, bit in 0_u8..8, cut: bool) {
             static EFFECTS: std::sync::LazyLock<Vec<Vec<u8>>> = std::sync::LazyLock::new(effects);
-            let home = Home::open();
+            let home = TempStore::open();
             let partition = home.base(1);
             let mut damaged = EFFECTS.to_vec();
             let which = at % damaged.len();

@@ -2,33 +2,34 @@
 
 use quorate_dynamo_lang::json::read_item;
 pub(crate) use quorate_dynamo_lang::{
-    Condition, Item, KeySchema, Placeholders, ScalarType, Update,
+    Condition, Item, KeySchema, ParsedUpdate, Placeholders, ScalarType,
 };
 pub(crate) use tempfile::TempDir;
 
 pub(crate) use crate::*;
 
-pub(crate) const TABLE: TableKey = TableKey(7);
-pub(crate) const INDEX: TableKey = TableKey(8);
+pub(crate) const TABLE: StoredTableId = StoredTableId(7);
+pub(crate) const INDEX: StoredTableId = StoredTableId(8);
 pub(crate) const LOCAL: u16 = 1;
 pub(crate) const GLOBAL: u16 = 2;
 
 /// A store in a temporary folder.
-pub(crate) struct Home {
-    pub(crate) store: Store,
+pub(crate) struct TempStore {
+    pub(crate) store: PartitionStore,
     pub(crate) folder: TempDir,
 }
 
-impl Home {
-    pub(crate) fn open() -> Home {
-        Home::with(Limits::default())
+impl TempStore {
+    pub(crate) fn open() -> TempStore {
+        TempStore::with(StoreLimits::default())
     }
 
-    pub(crate) fn with(limits: Limits) -> Home {
+    pub(crate) fn with(limits: StoreLimits) -> TempStore {
         let folder = TempDir::new().unwrap();
         let store =
-            Store::open_with(folder.path(), &quorate_cipher::Cipher::ephemeral(), limits).unwrap();
-        Home { store, folder }
+            PartitionStore::open_with(folder.path(), &quorate_cipher::Cipher::ephemeral(), limits)
+                .unwrap();
+        TempStore { store, folder }
     }
 
     pub(crate) fn base(&self, id: u64) -> Partition {
@@ -110,7 +111,7 @@ pub(crate) fn delete(pk: &str, sk: i64) -> WriteOp {
 pub(crate) fn update(pk: &str, sk: i64, text: &str, values: &str) -> WriteOp {
     WriteOp::Update {
         key: key(pk, sk),
-        update: Update::parse(text, &mut placeholders(values)).unwrap(),
+        update: ParsedUpdate::parse(text, &mut placeholders(values)).unwrap(),
         condition: None,
     }
 }
@@ -137,24 +138,24 @@ pub(crate) fn latched(partition: &Partition, ops: &[WriteOp]) -> Latch {
     runtime.block_on(partition.latch(&keys)).unwrap()
 }
 
-pub(crate) fn evaluate(partition: &Partition, op: &WriteOp) -> Result<Evaluated, WriteError> {
+pub(crate) fn evaluate(partition: &Partition, op: &WriteOp) -> Result<EvaluatedWrite, WriteError> {
     let latch = latched(partition, std::slice::from_ref(op));
     partition.evaluate(1_000, op, &latch)
 }
 
 /// Applies one effect at the next log position.
-pub(crate) fn apply(partition: &Partition, effect: &[u8]) -> Outcome {
+pub(crate) fn apply(partition: &Partition, effect: &[u8]) -> ApplyOutcome {
     let mark = partition.mark().unwrap().unwrap_or_default();
     let mark = mark.first_chunk().map_or(0, |m| u64::from_be_bytes(*m)) + 1;
     let outcomes = partition.apply(&[effect], &mark.to_be_bytes()).unwrap();
-    Outcome::decode(&outcomes[0]).unwrap()
+    ApplyOutcome::decode(&outcomes[0]).unwrap()
 }
 
 /// Evaluates and applies a write, and returns its result.
 pub(crate) fn write(partition: &Partition, op: &WriteOp) -> WriteAnswer {
     let evaluated = evaluate(partition, op).unwrap();
     if let Some(effect) = evaluated.effect {
-        assert_eq!(apply(partition, &effect), Outcome::Applied);
+        assert_eq!(apply(partition, &effect), ApplyOutcome::Applied);
     }
     evaluated.answer
 }
@@ -164,7 +165,7 @@ pub(crate) fn everything() -> ScanPlan {
         index: IndexRef::Table,
         range: HashRange::ALL,
         start: None,
-        wanted: Wanted::default(),
+        wanted: PageReadOptions::default(),
     }
 }
 

@@ -9,14 +9,14 @@ pub(crate) fn drain(base: &Partition, index: &Partition) {
         let Some(upto) = entries.last().map(|entry| entry.sequence) else {
             return;
         };
-        let batch = Effect::IndexBatch {
+        let batch = PartitionEffect::IndexBatch {
             source: base.source(),
             entries,
         };
-        assert_eq!(apply(index, &batch.encode()), Outcome::Applied);
-        assert_eq!(apply(index, &batch.encode()), Outcome::Ignored);
-        assert_eq!(index.arrived(base.source()).unwrap(), upto);
-        apply(base, &Effect::TrimOutbox { upto }.encode());
+        assert_eq!(apply(index, &batch.encode()), ApplyOutcome::Applied);
+        assert_eq!(apply(index, &batch.encode()), ApplyOutcome::Ignored);
+        assert_eq!(index.last_applied_from(base.source()).unwrap(), upto);
+        apply(base, &PartitionEffect::TrimOutbox { upto }.encode());
     }
 }
 
@@ -28,7 +28,7 @@ fn indexed(sk: u32, g: &str, a: u32) -> WriteOp {
 
 #[test]
 fn rows_come_move_and_go_with_their_items() {
-    let home = Home::open();
+    let home = TempStore::open();
     let base = home.base(1);
     let index = home.index(2);
     write(&base, &indexed(1, "g", 1));
@@ -52,23 +52,23 @@ fn rows_come_move_and_go_with_their_items() {
 
 #[test]
 fn reads_of_the_outbox_begin_behind_its_trims_and_miss_no_later_entry() {
-    let home = Home::open();
+    let home = TempStore::open();
     let base = home.base(1);
-    let trim = |upto| apply(&base, &Effect::TrimOutbox { upto }.encode());
+    let trim = |upto| apply(&base, &PartitionEffect::TrimOutbox { upto }.encode());
     write(&base, &indexed(1, "g", 1));
-    assert_eq!(trim(u64::MAX), Outcome::Applied);
+    assert_eq!(trim(u64::MAX), ApplyOutcome::Applied);
     write(&base, &indexed(2, "g", 1));
     // Plant an invalid row in the trimmed part of the GSI update queue. A read of that part would fail on it.
-    let below = layout::outbox_row(base.id(), 1);
+    let below = key_layout::outbox_row(base.id(), 1);
     base.inner.shared.rows.insert(below, "rubbish").unwrap();
-    assert_eq!(trim(1), Outcome::Ignored);
+    assert_eq!(trim(1), ApplyOutcome::Ignored);
     assert_eq!(base.outbox(0, 9).unwrap().len(), 1);
-    assert_eq!((trim(2), base.outbox_len()), (Outcome::Applied, 0));
+    assert_eq!((trim(2), base.outbox_len()), (ApplyOutcome::Applied, 0));
 }
 
 #[test]
 fn an_index_is_paged_by_both_keys() {
-    let home = Home::open();
+    let home = TempStore::open();
     let base = home.base(1);
     let index = home.index(2);
     for sk in 0..5 {
@@ -87,9 +87,9 @@ fn an_index_is_paged_by_both_keys() {
         },
         forward: true,
         start: None,
-        wanted: Wanted {
+        wanted: PageReadOptions {
             limit: Some(2),
-            ..Wanted::default()
+            ..PageReadOptions::default()
         },
     };
     let page = index.query(&plan).unwrap();
@@ -101,7 +101,7 @@ fn an_index_is_paged_by_both_keys() {
 
 #[test]
 fn an_index_of_an_old_table_is_filled_in_steps() {
-    let home = Home::open();
+    let home = TempStore::open();
     let mut spec = base_spec();
     let global_indexes = std::mem::take(&mut spec.global_indexes);
     let base = home.store.create(PartitionId(1), spec).unwrap();
@@ -109,24 +109,24 @@ fn an_index_of_an_old_table_is_filled_in_steps() {
     for sk in 0..5 {
         write(&base, &indexed(sk, "g", sk));
     }
-    let set = Effect::SetIndexes {
+    let set = PartitionEffect::SetIndexes {
         global_indexes,
         ttl_attribute: None,
     };
-    assert_eq!(apply(&base, &set.encode()), Outcome::Applied);
+    assert_eq!(apply(&base, &set.encode()), ApplyOutcome::Applied);
     write(&base, &indexed(1, "h", 1));
     let mut after = None;
     let mut steps = 0;
     loop {
-        let fill = Effect::Backfill {
+        let fill = PartitionEffect::Backfill {
             index: GLOBAL,
             after,
             limit: 2,
         };
         steps += 1;
         match apply(&base, &fill.encode()) {
-            Outcome::Next(None) => break,
-            Outcome::Next(next) => after = next,
+            ApplyOutcome::Next(None) => break,
+            ApplyOutcome::Next(next) => after = next,
             other => panic!("{other:?}"),
         }
     }
@@ -137,31 +137,31 @@ fn an_index_of_an_old_table_is_filled_in_steps() {
 
 #[test]
 fn what_was_sent_before_a_split_is_fenced_and_what_comes_again_does_no_harm() {
-    let home = Home::open();
+    let home = TempStore::open();
     let base = home.base(1);
     let index = home.index(2);
     write(&base, &indexed(1, "g", 1));
-    let late = Effect::IndexBatch {
+    let late = PartitionEffect::IndexBatch {
         source: base.source(),
         entries: base.outbox(0, 9).unwrap(),
     };
-    let split = Effect::Split {
+    let split = PartitionEffect::Split {
         at: 1,
         right: PartitionId(3),
         right_items: 1,
         right_bytes: 0,
     };
-    assert_eq!(apply(&base, &split.encode()), Outcome::Applied);
+    assert_eq!(apply(&base, &split.encode()), ApplyOutcome::Applied);
     let right = home.store.partition(PartitionId(3)).unwrap().unwrap();
     assert_eq!((base.outbox_len(), right.outbox_len()), (0, 1));
     for source in right.fences() {
         assert_eq!(
-            apply(&index, &Effect::Fence { source }.encode()),
-            Outcome::Applied
+            apply(&index, &PartitionEffect::Fence { source }.encode()),
+            ApplyOutcome::Applied
         );
     }
     write(&right, &indexed(1, "g", 2));
     drain(&right, &index);
-    assert_eq!(apply(&index, &late.encode()), Outcome::Refused);
+    assert_eq!(apply(&index, &late.encode()), ApplyOutcome::Refused);
     assert_eq!(all_items(&index), all_items(&right));
 }

@@ -1,13 +1,13 @@
 //! The partition as a whole, on a real database in a folder of its own.
 
+mod bulk_load;
 mod changes;
 mod crash;
-mod expected;
 mod fixture;
 mod global_index;
 mod model;
-mod pages;
-mod seed;
+mod pagination;
+mod pipelined_writes;
 mod snapshot;
 mod split;
 mod transactions;

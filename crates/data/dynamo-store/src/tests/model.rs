@@ -9,7 +9,7 @@ use super::global_index::drain;
 use super::*;
 
 #[derive(Debug, Clone)]
-enum Step {
+enum ModelOperation {
     Put(String, i64, Item),
     Delete(String, i64),
     Set(String, i64, Item),
@@ -41,21 +41,21 @@ fn rest() -> impl Strategy<Value = Item> {
         })
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = ModelOperation> {
     let pk = || prop_oneof![Just(String::from("p")), Just(String::from("q"))];
     let sk = || -1_i64..2;
     prop_oneof![
-        4 => (pk(), sk(), rest()).prop_map(|(pk, sk, item)| Step::Put(pk, sk, item)),
-        2 => (pk(), sk()).prop_map(|(pk, sk)| Step::Delete(pk, sk)),
-        2 => (pk(), sk(), rest()).prop_map(|(pk, sk, item)| Step::Set(pk, sk, item)),
+        4 => (pk(), sk(), rest()).prop_map(|(pk, sk, item)| ModelOperation::Put(pk, sk, item)),
+        2 => (pk(), sk()).prop_map(|(pk, sk)| ModelOperation::Delete(pk, sk)),
+        2 => (pk(), sk(), rest()).prop_map(|(pk, sk, item)| ModelOperation::Set(pk, sk, item)),
         2 => (pk(), sk(), prop_oneof![Just("a"), Just("g"), Just("exp")])
-            .prop_map(|(pk, sk, name)| Step::Remove(pk, sk, name)),
+            .prop_map(|(pk, sk, name)| ModelOperation::Remove(pk, sk, name)),
         1 => (any::<bool>(), prop::collection::btree_map(sk(), rest(), 1..3))
-            .prop_map(|(commit, items)| Step::Transaction(commit, items.into_iter().collect())),
+            .prop_map(|(commit, items)| ModelOperation::Transaction(commit, items.into_iter().collect())),
     ]
 }
 
-type Model = BTreeMap<(String, i64), Item>;
+type ReferenceTable = BTreeMap<(String, i64), Item>;
 
 fn whole(pk: &str, sk: i64, rest: &Item) -> Item {
     let mut item = key(pk, sk);
@@ -63,21 +63,21 @@ fn whole(pk: &str, sk: i64, rest: &Item) -> Item {
     item
 }
 
-fn take(partition: &Partition, model: &mut Model, step: Step) {
+fn take(partition: &Partition, model: &mut ReferenceTable, step: ModelOperation) {
     let put = |pk: &str, sk: i64, rest: &Item| WriteOp::Put {
         item: whole(pk, sk, rest),
         condition: None,
     };
     match step {
-        Step::Put(pk, sk, rest) => {
+        ModelOperation::Put(pk, sk, rest) => {
             write(partition, &put(&pk, sk, &rest));
             model.insert((pk.clone(), sk), whole(&pk, sk, &rest));
         }
-        Step::Delete(pk, sk) => {
+        ModelOperation::Delete(pk, sk) => {
             let answer = write(partition, &delete(&pk, sk));
             assert_eq!(answer.old, model.remove(&(pk, sk)));
         }
-        Step::Set(pk, sk, rest) => {
+        ModelOperation::Set(pk, sk, rest) => {
             let Some((name, value)) = rest.into_iter().next() else {
                 return;
             };
@@ -85,7 +85,8 @@ fn take(partition: &Partition, model: &mut Model, step: Step) {
             let mut placeholders = Placeholders::new(None, Some(values)).unwrap();
             let op = WriteOp::Update {
                 key: key(&pk, sk),
-                update: Update::parse(&format!("SET {name} = :v"), &mut placeholders).unwrap(),
+                update: ParsedUpdate::parse(&format!("SET {name} = :v"), &mut placeholders)
+                    .unwrap(),
                 condition: None,
             };
             write(partition, &op);
@@ -94,10 +95,11 @@ fn take(partition: &Partition, model: &mut Model, step: Step) {
                 .or_insert_with(|| key(&pk, sk));
             item.insert(name, value);
         }
-        Step::Remove(pk, sk, name) => {
+        ModelOperation::Remove(pk, sk, name) => {
             let op = WriteOp::Update {
                 key: key(&pk, sk),
-                update: Update::parse(&format!("REMOVE {name}"), &mut placeholders("")).unwrap(),
+                update: ParsedUpdate::parse(&format!("REMOVE {name}"), &mut placeholders(""))
+                    .unwrap(),
                 condition: Some(condition("attribute_exists(pk)", "")),
             };
             match model.get_mut(&(pk, sk)) {
@@ -111,18 +113,18 @@ fn take(partition: &Partition, model: &mut Model, step: Step) {
                 )),
             }
         }
-        Step::Transaction(commit, items) => {
+        ModelOperation::Transaction(commit, items) => {
             let ops: Vec<_> = items.iter().map(|(sk, rest)| put("p", *sk, rest)).collect();
             let latch = latched(partition, &ops);
             let txn = TxnId(1);
             let prepared = partition.prepare(1_000, txn, &ops, &latch).unwrap();
-            assert_eq!(apply(partition, &prepared.effect), Outcome::Applied);
+            assert_eq!(apply(partition, &prepared.effect), ApplyOutcome::Applied);
             let end = if commit {
-                Effect::Commit { txn }
+                PartitionEffect::Commit { txn }
             } else {
-                Effect::Abort { txn }
+                PartitionEffect::Abort { txn }
             };
-            assert_eq!(apply(partition, &end.encode()), Outcome::Applied);
+            assert_eq!(apply(partition, &end.encode()), ApplyOutcome::Applied);
             for (sk, rest) in items.iter().filter(|_| commit) {
                 model.insert((String::from("p"), *sk), whole("p", *sk, rest));
             }
@@ -135,7 +137,7 @@ fn sorted(mut items: Vec<Item>) -> Vec<Item> {
     items
 }
 
-fn check(base: &Partition, index: &Partition, model: &Model) {
+fn check(base: &Partition, index: &Partition, model: &ReferenceTable) {
     let items: Vec<Item> = model.values().cloned().collect();
     assert_eq!(all_items(base), sorted(items.clone()));
     let stats = base.stats();
@@ -192,10 +194,10 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
     #[test]
     fn the_partition_is_what_a_map_is(steps in prop::collection::vec(step(), 1..40)) {
-        let home = Home::open();
+        let home = TempStore::open();
         let base = home.base(1);
         let index = home.index(2);
-        let mut model = Model::new();
+        let mut model = ReferenceTable::new();
         for (at, step) in steps.into_iter().enumerate() {
             take(&base, &mut model, step);
             if at % 7 == 0 {

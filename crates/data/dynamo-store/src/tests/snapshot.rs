@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::crash::copy;
 use super::*;
 
-fn filled(home: &Home) -> Partition {
+fn filled(home: &TempStore) -> Partition {
     let partition = home.base(1);
     for n in 0..300 {
         write(
@@ -26,12 +26,12 @@ fn filled(home: &Home) -> Partition {
 
 #[test]
 fn a_snapshot_takes_the_place_of_what_is_there() {
-    let home = Home::open();
+    let home = TempStore::open();
     let from = filled(&home);
     let mut bytes = Vec::new();
     let mark = from.write_snapshot(&mut bytes).unwrap();
     assert_eq!(Some(&mark), from.mark().unwrap().as_ref());
-    let other = Home::open();
+    let other = TempStore::open();
     let to = other.base(1);
     write(
         &to,
@@ -50,9 +50,9 @@ fn a_snapshot_takes_the_place_of_what_is_there() {
 
 #[test]
 fn only_the_range_is_in_it() {
-    let home = Home::open();
+    let home = TempStore::open();
     let left = filled(&home);
-    let split = Effect::Split {
+    let split = PartitionEffect::Split {
         at: 1 << 63,
         right: PartitionId(2),
         right_items: 0,
@@ -60,10 +60,10 @@ fn only_the_range_is_in_it() {
     };
     apply(&left, &split.encode());
     let right = home.store.partition(PartitionId(2)).unwrap().unwrap();
-    apply(&right, &Effect::TrimOutbox { upto: 1 }.encode());
+    apply(&right, &PartitionEffect::TrimOutbox { upto: 1 }.encode());
     // A replica that missed a partition split installs only the left half's snapshot, which frees the hash range for the right
     // half.
-    let other = Home::open();
+    let other = TempStore::open();
     let lagging = other.base(1);
     for (from, to) in [(&left, Some(lagging)), (&right, None)] {
         let mut bytes = Vec::new();
@@ -78,10 +78,10 @@ fn only_the_range_is_in_it() {
 
 #[test]
 fn a_bad_snapshot_leaves_no_state_and_a_good_one_heals() {
-    let home = Home::open();
+    let home = TempStore::open();
     let mut bytes = Vec::new();
     let mark = filled(&home).write_snapshot(&mut bytes).unwrap();
-    let other = Home::open();
+    let other = TempStore::open();
     let to = other.base(1);
     write(&to, &put(r#"{"pk":{"S":"p"},"sk":{"N":"1"}}"#));
     let mut cut = 0;
@@ -113,9 +113,9 @@ fn a_bad_snapshot_leaves_no_state_and_a_good_one_heals() {
     }
     assert!(cut >= 3);
     other.store.flush().unwrap();
-    let Home { store, folder } = other;
+    let TempStore { store, folder } = other;
     drop((store, to));
-    let store = Store::open(folder.path()).unwrap();
+    let store = PartitionStore::open(folder.path()).unwrap();
     let to = store.partition(PartitionId(1)).unwrap().unwrap();
     assert!(to.is_loading());
     to.read_snapshot(&mut bytes.as_slice(), &mark).unwrap();
@@ -126,14 +126,14 @@ fn a_bad_snapshot_leaves_no_state_and_a_good_one_heals() {
 }
 
 /// A reader of Raft snapshot bytes that copies the store's folder at each read, to capture the intermediate states on disk.
-struct Watched<'a> {
+struct StateCapturingReader<'a> {
     bytes: &'a [u8],
     folder: &'a Path,
     copies: PathBuf,
     reads: usize,
 }
 
-impl Read for Watched<'_> {
+impl Read for StateCapturingReader<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         copy(self.folder, &self.copies.join(self.reads.to_string()));
         self.reads += 1;
@@ -143,13 +143,13 @@ impl Read for Watched<'_> {
 
 #[test]
 fn a_crash_at_any_step_of_the_reading_leaves_the_old_state_or_none_and_reading_again_heals() {
-    let home = Home::open();
+    let home = TempStore::open();
     let from = filled(&home);
     let mut bytes = Vec::new();
     let mark = from.write_snapshot(&mut bytes).unwrap();
     let wanted = dump(&from);
 
-    let other = Home::open();
+    let other = TempStore::open();
     let to = other.base(1);
     write(
         &to,
@@ -158,7 +158,7 @@ fn a_crash_at_any_step_of_the_reading_leaves_the_old_state_or_none_and_reading_a
     other.store.flush().unwrap();
     let old_mark = to.mark().unwrap();
     let copies = TempDir::new().unwrap();
-    let mut stream = Watched {
+    let mut stream = StateCapturingReader {
         bytes: &bytes,
         folder: other.folder.path(),
         copies: copies.path().to_owned(),
@@ -171,7 +171,7 @@ fn a_crash_at_any_step_of_the_reading_leaves_the_old_state_or_none_and_reading_a
     let mut old = 0;
     let mut torn = 0;
     for step in 0..=steps {
-        let store = Store::open(&copies.path().join(step.to_string())).unwrap();
+        let store = PartitionStore::open(&copies.path().join(step.to_string())).unwrap();
         let again = store.partition(PartitionId(1)).unwrap().unwrap();
         let found = again.mark().unwrap();
         if again.is_loading() {

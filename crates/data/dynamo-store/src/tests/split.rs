@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn filled(home: &Home) -> Partition {
+fn filled(home: &TempStore) -> Partition {
     let partition = home.base(1);
     for n in 0..40 {
         write(
@@ -15,9 +15,9 @@ fn filled(home: &Home) -> Partition {
     partition
 }
 
-fn split(partition: &Partition) -> (SplitPlan, Effect) {
+fn split(partition: &Partition) -> (SplitPlan, PartitionEffect) {
     let plan = partition.plan_split().unwrap().unwrap();
-    let effect = Effect::Split {
+    let effect = PartitionEffect::Split {
         at: plan.at,
         right: PartitionId(2),
         right_items: plan.right_items,
@@ -28,7 +28,7 @@ fn split(partition: &Partition) -> (SplitPlan, Effect) {
 
 #[test]
 fn both_sides_have_what_one_had() {
-    let home = Home::open();
+    let home = TempStore::open();
     let left = filled(&home);
     let before = all_items(&left);
     let stats = left.stats();
@@ -40,7 +40,7 @@ fn both_sides_have_what_one_had() {
         (all.right_items, all.right_bytes),
         (stats.items, stats.bytes)
     );
-    assert_eq!(apply(&left, &effect.encode()), Outcome::Applied);
+    assert_eq!(apply(&left, &effect.encode()), ApplyOutcome::Applied);
     let right = home.store.partition(PartitionId(2)).unwrap().unwrap();
     let mut both = all_items(&left);
     assert_eq!(both.len() as u64, left.stats().items);
@@ -64,7 +64,7 @@ fn both_sides_have_what_one_had() {
 
 #[test]
 fn a_write_of_the_other_side_comes_too_late() {
-    let home = Home::open();
+    let home = TempStore::open();
     let left = filled(&home);
     let (_, effect) = split(&left);
     let late: Vec<_> = (0..40)
@@ -79,7 +79,9 @@ fn a_write_of_the_other_side_comes_too_late() {
     let right = home.store.partition(PartitionId(2)).unwrap().unwrap();
     let count = right.stats().items;
     let outcomes: Vec<_> = late.iter().map(|effect| apply(&left, effect)).collect();
-    let wrong = outcomes.iter().filter(|o| **o == Outcome::WrongPartition);
+    let wrong = outcomes
+        .iter()
+        .filter(|o| **o == ApplyOutcome::WrongPartition);
     assert_eq!(wrong.count() as u64, count);
     assert_eq!(
         (left.stats().items, all_items(&right).len() as u64),
@@ -89,7 +91,7 @@ fn a_write_of_the_other_side_comes_too_late() {
 
 #[test]
 fn a_prepared_transaction_goes_to_both_sides() {
-    let home = Home::open();
+    let home = TempStore::open();
     let left = filled(&home);
     let ops: Vec<_> = (0..40).map(|n| delete(&format!("p{n}"), 1)).collect();
     let latch = latched(&left, &ops);
@@ -103,8 +105,8 @@ fn a_prepared_transaction_goes_to_both_sides() {
     assert_eq!(right.locks(2_000).unwrap()[0].txn, txn);
     for side in [&left, &right] {
         assert_eq!(
-            apply(side, &Effect::Commit { txn }.encode()),
-            Outcome::Applied
+            apply(side, &PartitionEffect::Commit { txn }.encode()),
+            ApplyOutcome::Applied
         );
         assert_eq!((side.stats().items, side.stats().locks), (0, 0));
     }
@@ -112,30 +114,30 @@ fn a_prepared_transaction_goes_to_both_sides() {
 
 #[test]
 fn a_split_outside_the_range_is_refused() {
-    let home = Home::open();
+    let home = TempStore::open();
     let left = filled(&home);
-    let outside = Effect::Split {
+    let outside = PartitionEffect::Split {
         at: 0,
         right: PartitionId(2),
         right_items: 0,
         right_bytes: 0,
     };
-    assert_eq!(apply(&left, &outside.encode()), Outcome::Refused);
+    assert_eq!(apply(&left, &outside.encode()), ApplyOutcome::Refused);
     assert!(home.index(3).plan_split().unwrap().is_none());
 }
 
 #[test]
 fn both_sides_are_there_after_a_restart() {
-    let home = Home::open();
+    let home = TempStore::open();
     let left = filled(&home);
     let (_, effect) = split(&left);
     apply(&left, &effect.encode());
     let left_stats = left.stats();
     let specs = left.spec();
     home.store.flush().unwrap();
-    let Home { store, folder } = home;
+    let TempStore { store, folder } = home;
     drop((store, left));
-    let store = Store::open(folder.path()).unwrap();
+    let store = PartitionStore::open(folder.path()).unwrap();
     assert_eq!(store.partitions(), [PartitionId(1), PartitionId(2)]);
     let left = store.partition(PartitionId(1)).unwrap().unwrap();
     assert_eq!((left.stats(), left.spec()), (left_stats, specs));

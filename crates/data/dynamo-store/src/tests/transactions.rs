@@ -7,8 +7,8 @@ const TXN: TxnId = TxnId(42);
 fn prepared(partition: &Partition, ops: &[WriteOp]) -> Vec<WriteAnswer> {
     let latch = latched(partition, ops);
     let prepared = partition.prepare(5_000, TXN, ops, &latch).unwrap();
-    assert_eq!(apply(partition, &prepared.effect), Outcome::Applied);
-    assert_eq!(apply(partition, &prepared.effect), Outcome::Ignored);
+    assert_eq!(apply(partition, &prepared.effect), ApplyOutcome::Applied);
+    assert_eq!(apply(partition, &prepared.effect), ApplyOutcome::Ignored);
     prepared.answers
 }
 
@@ -25,7 +25,7 @@ fn ops() -> [WriteOp; 3] {
 
 #[test]
 fn locked_items_are_not_written_by_others_until_the_commit() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     write(&partition, &put(r#"{"pk":{"S":"p"},"sk":{"N":"2"}}"#));
     let answers = prepared(&partition, &ops());
@@ -38,9 +38,9 @@ fn locked_items_are_not_written_by_others_until_the_commit() {
     }
     write(&partition, &put(r#"{"pk":{"S":"p"},"sk":{"N":"4"}}"#));
     assert_eq!(partition.get(&key("p", 1)).unwrap(), None);
-    let commit = Effect::Commit { txn: TXN }.encode();
-    assert_eq!(apply(&partition, &commit), Outcome::Applied);
-    assert_eq!(apply(&partition, &commit), Outcome::Ignored);
+    let commit = PartitionEffect::Commit { txn: TXN }.encode();
+    assert_eq!(apply(&partition, &commit), ApplyOutcome::Applied);
+    assert_eq!(apply(&partition, &commit), ApplyOutcome::Ignored);
     assert_eq!(
         partition.get(&key("p", 1)).unwrap().as_ref(),
         Some(ops()[0].key())
@@ -52,19 +52,19 @@ fn locked_items_are_not_written_by_others_until_the_commit() {
 
 #[test]
 fn an_abort_leaves_everything_as_it_was() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     let before = dump(&partition).len();
     prepared(&partition, &ops());
-    let abort = Effect::Abort { txn: TXN }.encode();
-    assert_eq!(apply(&partition, &abort), Outcome::Applied);
+    let abort = PartitionEffect::Abort { txn: TXN }.encode();
+    assert_eq!(apply(&partition, &abort), ApplyOutcome::Applied);
     assert_eq!(dump(&partition).len(), before);
     assert_eq!(partition.stats().locks, 0);
 }
 
 #[test]
 fn each_operation_has_its_own_reason() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     prepared(&partition, &ops()[..1]);
     let second = [
@@ -89,28 +89,28 @@ fn each_operation_has_its_own_reason() {
 
 #[test]
 fn indexes_do_not_change_under_a_prepared_transaction() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     prepared(&partition, &ops());
-    let set = Effect::SetIndexes {
+    let set = PartitionEffect::SetIndexes {
         global_indexes: Vec::new(),
         ttl_attribute: None,
     };
-    assert_eq!(apply(&partition, &set.encode()), Outcome::Refused);
+    assert_eq!(apply(&partition, &set.encode()), ApplyOutcome::Refused);
 }
 
 #[test]
 fn locks_are_found_again_after_a_restart() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     prepared(&partition, &ops());
     home.store.flush().unwrap();
-    let Home { store, folder } = home;
+    let TempStore { store, folder } = home;
     drop((store, partition));
-    let store = Store::open(folder.path()).unwrap();
+    let store = PartitionStore::open(folder.path()).unwrap();
     let partition = store.partition(PartitionId(1)).unwrap().unwrap();
     assert!(partition.locks(5_000).unwrap().is_empty());
-    let lock = Lock {
+    let lock = TransactionLock {
         txn: TXN,
         at_ms: 5_000,
         keys: 3,

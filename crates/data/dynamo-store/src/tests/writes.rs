@@ -13,7 +13,7 @@ fn refused(partition: &Partition, op: &WriteOp) -> String {
 
 #[test]
 fn a_put_replaces_and_answers_what_was_there() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     let first = r#"{"pk":{"S":"p"},"sk":{"N":"1"},"x":{"S":"one"}}"#;
     assert_eq!(write(&partition, &put(first)).old, None);
@@ -34,7 +34,7 @@ fn a_put_replaces_and_answers_what_was_there() {
 
 #[test]
 fn a_condition_that_does_not_hold_gives_the_item() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     let there = r#"{"pk":{"S":"p"},"sk":{"N":"1"}}"#;
     let op = WriteOp::Put {
@@ -50,7 +50,7 @@ fn a_condition_that_does_not_hold_gives_the_item() {
 
 #[test]
 fn what_changes_nothing_has_no_effect() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     assert!(
         evaluate(&partition, &delete("p", 1))
@@ -65,7 +65,7 @@ fn what_changes_nothing_has_no_effect() {
 
 #[test]
 fn an_update_answers_both_sides() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     let add = update(
         "p",
@@ -91,7 +91,7 @@ fn an_update_answers_both_sides() {
 
 #[test]
 fn an_item_is_at_most_400_kilobytes() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     let sized = |bytes: usize| {
         let mut sized = key("p", 1);
@@ -117,7 +117,7 @@ fn an_item_is_at_most_400_kilobytes() {
 
 #[test]
 fn keys_of_indexes_have_their_type() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     assert_eq!(
         refused(
@@ -141,7 +141,7 @@ fn keys_of_indexes_have_their_type() {
 
 #[test]
 fn index_writes_are_charged_by_what_changes() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     let units = |op: &WriteOp| {
         let mut units: Vec<_> = write(&partition, op)
@@ -168,9 +168,9 @@ fn index_writes_are_charged_by_what_changes() {
 
 #[test]
 fn an_item_collection_has_a_limit() {
-    let home = Home::with(Limits {
+    let home = TempStore::with(StoreLimits {
         collection_bytes_max: 100,
-        ..Limits::default()
+        ..StoreLimits::default()
     });
     let partition = home.base(1);
     let x = "x".repeat(60);
@@ -189,7 +189,7 @@ fn an_item_collection_has_a_limit() {
 
 #[test]
 fn expired_items_are_found_in_order_and_deleted_if_they_still_are() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     let expiring = |sk: u32, exp: &str| {
         write(
@@ -218,7 +218,7 @@ fn expired_items_are_found_in_order_and_deleted_if_they_still_are() {
     };
     assert!(evaluate(&partition, &expire(2)).unwrap().effect.is_none());
     let effect = evaluate(&partition, &expire(1)).unwrap().effect.unwrap();
-    assert!(Effect::decode(&effect).unwrap().is_ttl_deletion());
+    assert!(PartitionEffect::decode(&effect).unwrap().is_ttl_deletion());
     apply(&partition, &effect);
     assert!(partition.expired(now, 10).unwrap().is_empty());
     assert_eq!(partition.get(&key("p", 1)).unwrap(), None);
@@ -226,13 +226,13 @@ fn expired_items_are_found_in_order_and_deleted_if_they_still_are() {
 
 #[test]
 fn another_ttl_attribute_is_indexed_from_existing_items() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     write(
         &partition,
         &put(r#"{"pk":{"S":"p"},"sk":{"N":"1"},"exp":{"N":"1"},"until":{"N":"2000000"}}"#),
     );
-    let set = |ttl: Option<&str>| Effect::SetIndexes {
+    let set = |ttl: Option<&str>| PartitionEffect::SetIndexes {
         global_indexes: Vec::new(),
         ttl_attribute: ttl.map(str::to_owned),
     };
@@ -242,9 +242,9 @@ fn another_ttl_attribute_is_indexed_from_existing_items() {
         .unwrap();
     assert_eq!(
         apply(&partition, &set(Some("until")).encode()),
-        Outcome::Applied
+        ApplyOutcome::Applied
     );
-    assert_eq!(apply(&partition, &stale), Outcome::Stale);
+    assert_eq!(apply(&partition, &stale), ApplyOutcome::Stale);
     assert_eq!(partition.expired(2_000_001, 9).unwrap(), [key("p", 1)]);
     apply(&partition, &set(None).encode());
     assert!(partition.expired(2_000_001, 9).unwrap().is_empty());
@@ -252,7 +252,7 @@ fn another_ttl_attribute_is_indexed_from_existing_items() {
 
 #[test]
 fn a_write_needs_its_latch_and_its_range() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     let latch = latched(&partition, &[delete("p", 1)]);
     let other = partition.evaluate(0, &delete("p", 2), &latch);
@@ -261,7 +261,7 @@ fn a_write_needs_its_latch_and_its_range() {
         Err(WriteError::Store(StoreError::NotLatched))
     ));
     let narrow = PartitionSpec {
-        table: TableKey(99),
+        table: StoredTableId(99),
         range: HashRange { first: 0, last: 0 },
         ..plain_spec()
     };
@@ -276,7 +276,7 @@ fn a_write_needs_its_latch_and_its_range() {
 
 #[test]
 fn damage_stops_the_partition_and_never_panics() {
-    let home = Home::open();
+    let home = TempStore::open();
     let partition = home.base(1);
     write(&partition, &put(r#"{"pk":{"S":"p"},"sk":{"N":"1"}}"#));
     let rows = dump(&partition);
@@ -305,7 +305,7 @@ fn damage_stops_the_partition_and_never_panics() {
 
 #[test]
 fn a_table_has_one_partition_for_a_position() {
-    let home = Home::open();
+    let home = TempStore::open();
     home.base(1);
     let again = home.store.create(PartitionId(1), plain_spec());
     assert!(matches!(again, Err(StoreError::Exists)));

@@ -4,8 +4,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::{Mechanisms, Sandbox};
-use crate::root::MountView;
+use super::{Sandbox, SandboxMechanisms};
+use crate::rootfs::MountView;
 
 /// The host's system folders, which every sandboxed engine may read. The last three hold data that symlinks below `/usr` and `/etc`
 /// point to.
@@ -28,9 +28,9 @@ const OF_PREFIX: [&str; 8] = [
 
 /// The sandbox settings for one node's database engines. Each engine has a **home**: the folder `NODE/KIND/NAME` that it works in.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Confinement {
+pub struct SandboxSettings {
     /// The active confinement mechanisms.
-    pub mechanisms: Mechanisms,
+    pub mechanisms: SandboxMechanisms,
     /// The node's folder, as an absolute path.
     pub node: PathBuf,
     /// Further paths that the host's engines may read.
@@ -40,7 +40,7 @@ pub struct Confinement {
     pub hidden: Vec<PathBuf>,
 }
 
-impl Confinement {
+impl SandboxSettings {
     /// The engine's working folder (home) that contains a path, if any.
     pub(crate) fn home_of<'p>(&self, path: &'p Path) -> Option<&'p Path> {
         path.ancestors()
@@ -157,7 +157,7 @@ fn add_around(path: PathBuf, hidden: &[PathBuf], to: &mut Vec<PathBuf>) -> io::R
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::root::Place;
+    use crate::rootfs::InstallLocation;
 
     #[test]
     fn a_data_folder_among_the_programs_stays_hidden() {
@@ -173,15 +173,16 @@ mod tests {
         }
         std::os::unix::fs::symlink("quorate", at("share/link")).unwrap();
         std::os::unix::fs::symlink("..", at("share/up")).unwrap();
-        let confinement = Confinement {
-            mechanisms: Mechanisms::default(),
+        let confinement = SandboxSettings {
+            mechanisms: SandboxMechanisms::default(),
             node: at("share/quorate/node"),
             readable: Vec::new(),
             hidden: vec![at("share/quorate")],
         };
         let home = confinement.node.join("members/db-1");
         let modules = confinement.node.join("modules");
-        let view = Place::default().view(&[&at("bin/postgres")], &[&home, &at("run/1"), &modules]);
+        let view = InstallLocation::default()
+            .view(&[&at("bin/postgres")], &[&home, &at("run/1"), &modules]);
         let mut sandbox = confinement
             .sandbox(&home.join("data"), &view, &at("run"))
             .unwrap();

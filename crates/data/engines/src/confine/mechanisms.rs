@@ -8,10 +8,10 @@ use nix::unistd::{AccessFlags, Uid, access, setresuid};
 use serde::{Deserialize, Serialize};
 
 use super::confinement::SYSTEM;
-use super::{Sandbox, file_rules, owners, system_calls};
-use crate::guard::GuardProgram;
-use crate::root::{self, Place};
-use crate::version_text::said_by;
+use super::{Sandbox, file_rules, system_calls, user_ids};
+use crate::rootfs::{self, InstallLocation};
+use crate::supervisor::SupervisorProgram;
+use crate::version_text::output_of;
 
 /// The versions of Landlock that cover truncation, signals, and Unix sockets with a path.
 const LANDLOCK_FILES: u8 = 3;
@@ -20,7 +20,7 @@ const LANDLOCK_SOCKETS: u8 = 9;
 
 /// The active confinement mechanisms. "No new privileges" is always set.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Mechanisms {
+pub struct SandboxMechanisms {
     /// Each database or cache runs under an OS user id of its own.
     pub accounts: bool,
     /// Each engine has a mount namespace that shows only its own folders and the host's executables.
@@ -33,29 +33,34 @@ pub struct Mechanisms {
     pub seccomp: bool,
 }
 
-impl Mechanisms {
+impl SandboxMechanisms {
     /// Probes which sandbox mechanisms work, by having a supervisor (guard) subprocess apply each to itself. Changes nothing on the
     /// host. Blocks for some milliseconds.
     ///
     /// # Errors
     /// If the subprocess cannot be run.
-    pub fn probe(guard: &GuardProgram) -> io::Result<Mechanisms> {
-        Ok(serde_json::from_str(&said_by(&mut guard.probe())?)?)
+    pub fn probe(guard: &SupervisorProgram) -> io::Result<SandboxMechanisms> {
+        Ok(serde_json::from_str(&output_of(&mut guard.probe())?)?)
     }
 
     /// Tries each sandbox mechanism on this process, which is unusable afterwards.
-    pub(crate) fn try_all() -> Mechanisms {
+    pub(crate) fn try_all() -> SandboxMechanisms {
         let can_add_users = Path::new("/usr/sbin/useradd").exists()
             && access("/etc/passwd", AccessFlags::W_OK).is_ok();
         let sandbox = Sandbox {
             programs: SYSTEM.map(Into::into).to_vec(),
             ..Sandbox::default()
         };
-        let mounts = root::enter(&Place::default().view(&[], &[]), None, Some(&sandbox)).is_ok();
+        let mounts = rootfs::enter(
+            &InstallLocation::default().view(&[], &[]),
+            None,
+            Some(&sandbox),
+        )
+        .is_ok();
         let ipc = mounts && unshare(CloneFlags::CLONE_NEWIPC).is_ok();
         // Try the highest uid that an engine may get: a container with its own user namespace maps only a few uids.
-        let last = Uid::from_raw(owners::IDS.end - 1);
-        Mechanisms {
+        let last = Uid::from_raw(user_ids::IDS.end - 1);
+        SandboxMechanisms {
             accounts: Uid::effective().is_root()
                 && (mounts || can_add_users)
                 && setresuid(last, last, last).is_ok(),
@@ -114,7 +119,7 @@ mod tests {
     #[test]
     fn an_old_kernel_leaves_gaps_only_without_accounts() {
         let gaps = |accounts, mounts, landlock| {
-            Mechanisms {
+            SandboxMechanisms {
                 accounts,
                 mounts,
                 ipc: mounts,

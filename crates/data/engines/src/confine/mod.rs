@@ -1,6 +1,6 @@
 //! Sandboxes each engine, so that it cannot reach the files and processes of others (`docs/reference/confinement.md`).
 //!
-//! A node finds out once which [`Mechanisms`] the kernel grants it. Its [`Confinement`] then gives each engine's supervisor
+//! A node finds out once which [`SandboxMechanisms`] the kernel grants it. Its [`SandboxSettings`] then gives each engine's supervisor
 //! process (guard) a sandbox.
 //!
 //! Invariants
@@ -11,10 +11,10 @@
 mod confinement;
 mod file_rules;
 mod mechanisms;
-pub mod owners;
 mod sandbox;
 mod system_calls;
+pub mod user_ids;
 
-pub use confinement::Confinement;
-pub use mechanisms::Mechanisms;
+pub use confinement::SandboxSettings;
+pub use mechanisms::SandboxMechanisms;
 pub(crate) use sandbox::{DEVICES, Sandbox};

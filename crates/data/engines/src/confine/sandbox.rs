@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use nix::sys::prctl;
 
-use super::{Mechanisms, file_rules, system_calls};
+use super::{SandboxMechanisms, file_rules, system_calls};
 
 /// The only devices that an engine opens.
 pub(crate) const DEVICES: [&str; 4] = ["/dev/null", "/dev/zero", "/dev/random", "/dev/urandom"];
@@ -13,7 +13,7 @@ pub(crate) const DEVICES: [&str; 4] = ["/dev/null", "/dev/zero", "/dev/random", 
 /// The paths that a command may reach, and the mechanisms that keep it to them. Paths that do not exist are left out.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Sandbox {
-    pub(crate) mechanisms: Mechanisms,
+    pub(crate) mechanisms: SandboxMechanisms,
     /// Whether the command may signal processes outside its sandbox, as far as its uid permits.
     pub(crate) signals_outside: bool,
     /// Whether the command may open no connection.

@@ -10,11 +10,11 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 
-use super::bind::{Outcome, Request, answer, message_bytes, read};
-use super::peer::user_of;
+use super::ldap_bind::{LdapBindResult, LdapRequest, answer, message_bytes, read};
+use super::peer_uid::user_of;
 use super::{BEFORE_MEMBER, BEFORE_USER};
 use crate::account::EngineAccount;
-use crate::confine::owners;
+use crate::confine::user_ids;
 
 /// Timeout for a client's entire connection. Engines send one request and disconnect.
 const CLIENT_WAIT: Duration = Duration::from_secs(10);
@@ -27,7 +27,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// An engine's request to check whether `user` may log in to the database server `member` with the IAM `token`.
 #[derive(Clone, Copy)]
-pub struct LoginQuestion<'a> {
+pub struct TokenLoginRequest<'a> {
     /// The name of the database server that asks, as written in its configuration.
     pub member: &'a str,
     /// The user's name, as the client gave it.
@@ -36,7 +36,7 @@ pub struct LoginQuestion<'a> {
     pub token: &'a str,
 }
 
-impl fmt::Debug for LoginQuestion<'_> {
+impl fmt::Debug for TokenLoginRequest<'_> {
     /// Omits the token, which is a credential.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "LoginQuestion({} at {})", self.user, self.member)
@@ -44,24 +44,24 @@ impl fmt::Debug for LoginQuestion<'_> {
 }
 
 /// The callback that authorizes a login. A refusal's reason goes to the engine's log.
-pub type Authorizer = Arc<dyn Fn(LoginQuestion<'_>) -> Result<(), String> + Send + Sync>;
+pub type LoginAuthorizer = Arc<dyn Fn(TokenLoginRequest<'_>) -> Result<(), String> + Send + Sync>;
 
 /// The loopback LDAP server at which a node's engines verify login tokens.
-pub struct LoginServer {
+pub struct LdapLoginServer {
     listener: std::net::TcpListener,
     address: SocketAddr,
     account: u32,
 }
 
-impl LoginServer {
+impl LdapLoginServer {
     /// Binds a loopback port for the login server, which serves engines that run as `account`.
     ///
     /// # Errors
     /// Any OS error.
-    pub fn open(account: &EngineAccount) -> io::Result<LoginServer> {
+    pub fn open(account: &EngineAccount) -> io::Result<LdapLoginServer> {
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         listener.set_nonblocking(true)?;
-        Ok(LoginServer {
+        Ok(LdapLoginServer {
             address: listener.local_addr()?,
             listener,
             account: account.uid(),
@@ -78,7 +78,7 @@ impl LoginServer {
     ///
     /// # Errors
     /// The OS error, when listening fails.
-    pub async fn answer(&self, authorize: Authorizer) -> io::Result<()> {
+    pub async fn answer(&self, authorize: LoginAuthorizer) -> io::Result<()> {
         let listener = TcpListener::from_std(self.listener.try_clone()?)?;
         let places = Arc::new(Semaphore::new(CLIENTS_MAX));
         loop {
@@ -97,9 +97,9 @@ impl LoginServer {
             let account = self.account;
             tokio::spawn(async move {
                 let user = user_of(from, own);
-                if user
-                    .is_some_and(|user| user == account || user == 0 || owners::IDS.contains(&user))
-                {
+                if user.is_some_and(|user| {
+                    user == account || user == 0 || user_ids::IDS.contains(&user)
+                }) {
                     // Errors are ignored: a client that disconnects early needs no response.
                     let _ = tokio::time::timeout(CLIENT_WAIT, serve(client, &authorize)).await;
                 } else {
@@ -114,7 +114,7 @@ impl LoginServer {
     }
 }
 
-async fn serve(mut client: TcpStream, authorize: &Authorizer) -> io::Result<()> {
+async fn serve(mut client: TcpStream, authorize: &LoginAuthorizer) -> io::Result<()> {
     let wrong = |()| io::Error::from(io::ErrorKind::InvalidData);
     let mut received = Vec::new();
     loop {
@@ -128,19 +128,20 @@ async fn serve(mut client: TcpStream, authorize: &Authorizer) -> io::Result<()> 
             }
             continue;
         };
-        let Request::Bind { id, name, password } = read(&received[..bytes]).map_err(wrong)? else {
+        let LdapRequest::Bind { id, name, password } = read(&received[..bytes]).map_err(wrong)?
+        else {
             return Ok(());
         };
         let said = match authorized(authorize, name, password) {
-            Ok(()) => answer(id, Outcome::Success, ""),
-            Err(why) => answer(id, Outcome::InvalidCredentials, &why),
+            Ok(()) => answer(id, LdapBindResult::Success, ""),
+            Err(why) => answer(id, LdapBindResult::InvalidCredentials, &why),
         };
         client.write_all(&said).await?;
         received.drain(..bytes);
     }
 }
 
-fn authorized(authorize: &Authorizer, name: &[u8], password: &[u8]) -> Result<(), String> {
+fn authorized(authorize: &LoginAuthorizer, name: &[u8], password: &[u8]) -> Result<(), String> {
     let text =
         |bytes| std::str::from_utf8(bytes).map_err(|_| String::from("It is not valid text."));
     let name = text(name)?;
@@ -150,7 +151,7 @@ fn authorized(authorize: &Authorizer, name: &[u8], password: &[u8]) -> Result<()
         .strip_prefix(BEFORE_USER)
         .and_then(|name| name.rsplit_once(BEFORE_MEMBER));
     let (user, member) = requested.ok_or("The request names no user.")?;
-    authorize(LoginQuestion {
+    authorize(TokenLoginRequest {
         member,
         user,
         token,
@@ -190,9 +191,9 @@ mod tests {
     #[tokio::test]
     async fn a_request_reaches_the_authorizer_with_its_member_and_no_other() {
         let account = EngineAccount::resolve(None).unwrap();
-        let login_server = LoginServer::open(&account).unwrap();
+        let login_server = LdapLoginServer::open(&account).unwrap();
         let port = login_server.port();
-        let authorize: Authorizer = Arc::new(|requested| {
+        let authorize: LoginAuthorizer = Arc::new(|requested| {
             let known =
                 (requested.member, requested.user, requested.token) == ("db-A", "x,ou=db-B", "yes");
             known.then_some(()).ok_or_else(|| format!("{requested:?}"))

@@ -13,15 +13,15 @@
 
 use std::collections::BTreeSet;
 
-mod bind;
+mod ldap_bind;
 mod login_server;
-mod peer;
+mod peer_uid;
 
-pub use login_server::{Authorizer, LoginQuestion, LoginServer};
+pub use login_server::{LdapLoginServer, LoginAuthorizer, TokenLoginRequest};
 
 /// How a database server handles logins with IAM authentication tokens.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum TokenLogins {
+pub enum TokenLoginMode {
     /// Token logins are disabled: every user has a password.
     #[default]
     Off,

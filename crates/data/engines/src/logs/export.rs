@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{EngineLog, LogFolder, OpenLog};
+use super::{EngineLogKind, LogFolder, OpenLogFile};
 use crate::EngineError;
 
 const LINES_MAX: usize = 10_000;
 
 /// The next chunk of an engine's log, read for export.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Excerpt {
+pub struct LogExcerpt {
     /// The log text, in whole lines unless one exceeds a mebibyte.
     pub text: String,
     /// The cursor for the next read: the log file's identity, and the offset after the text.
@@ -18,17 +18,17 @@ pub struct Excerpt {
     pub dropped: u64,
 }
 
-impl EngineLog {
+impl EngineLogKind {
     /// Splits this log's text into entries. A multi-line statement stays in one entry.
     pub fn entries(self, text: &str) -> Vec<String> {
         let mut entries: Vec<String> = Vec::new();
         for line in text.lines() {
             let goes_on = |last: &&mut String| match self {
-                EngineLog::Postgres => line.starts_with('\t'),
-                EngineLog::SlowQuery if line.starts_with("# User@Host:") => {
+                EngineLogKind::Postgres => line.starts_with('\t'),
+                EngineLogKind::SlowQuery if line.starts_with("# User@Host:") => {
                     last.starts_with("# Time:") && !last.contains('\n')
                 }
-                EngineLog::SlowQuery => !line.starts_with("# Time:"),
+                EngineLogKind::SlowQuery => !line.starts_with("# Time:"),
                 _ => false,
             };
             match entries.last_mut().filter(goes_on) {
@@ -45,12 +45,16 @@ impl LogFolder {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub async fn excerpt(self, log: EngineLog, after: (u64, u64)) -> Result<Excerpt, EngineError> {
+    pub async fn excerpt(
+        self,
+        log: EngineLogKind,
+        after: (u64, u64),
+    ) -> Result<LogExcerpt, EngineError> {
         let read = move || {
             self.open(log)?.map_or(
-                Ok(Excerpt {
+                Ok(LogExcerpt {
                     end: after,
-                    ..Excerpt::default()
+                    ..LogExcerpt::default()
                 }),
                 |log| log.excerpt(after),
             )
@@ -61,15 +65,15 @@ impl LogFolder {
     }
 }
 
-impl OpenLog {
-    fn excerpt(&self, after: (u64, u64)) -> Result<Excerpt, EngineError> {
+impl OpenLogFile {
+    fn excerpt(&self, after: (u64, u64)) -> Result<LogExcerpt, EngineError> {
         let size = self.stretches().last().map_or(0, |part| part.to);
         let known = Some(after.1).filter(|at| after.0 == self.identity() && *at <= size);
         let at = known.unwrap_or(0);
         let Some(part) = self.stretches().iter().find(|part| part.to > at) else {
-            return Ok(Excerpt {
+            return Ok(LogExcerpt {
                 end: after,
-                ..Excerpt::default()
+                ..LogExcerpt::default()
             });
         };
         let mut portion = self.read(part, at, Some(LINES_MAX))?;
@@ -77,14 +81,14 @@ impl OpenLog {
             // The engine is still writing the last line, so return only complete lines.
             let whole = portion.text.matches('\n').count();
             if whole == 0 {
-                return Ok(Excerpt {
+                return Ok(LogExcerpt {
                     end: after,
-                    ..Excerpt::default()
+                    ..LogExcerpt::default()
                 });
             }
             portion = self.read(part, at, Some(whole))?;
         }
-        Ok(Excerpt {
+        Ok(LogExcerpt {
             text: portion.text,
             end: (self.identity(), portion.end),
             dropped: known.map_or(0, |at| part.from.saturating_sub(at)),
@@ -103,7 +107,7 @@ mod tests {
         let mut file = tempfile::tempfile().unwrap();
         let other = file.try_clone().unwrap();
         let read = |after| {
-            OpenLog::new(other.try_clone().unwrap(), None)
+            OpenLogFile::new(other.try_clone().unwrap(), None)
                 .unwrap()
                 .excerpt(after)
                 .unwrap()
@@ -116,7 +120,7 @@ mod tests {
         file.seek(SeekFrom::End(0)).unwrap();
         file.write_all(("o".repeat(99) + "\n").repeat(2_000).as_bytes())
             .unwrap();
-        super::super::bound::cut(&file, 128 << 10).unwrap();
+        super::super::trim::cut(&file, 128 << 10).unwrap();
         let rest = read(first.end);
         assert!(rest.dropped > 100_000);
         assert_eq!(rest.dropped + rest.text.len() as u64, 200_002);

@@ -8,9 +8,9 @@ use nix::errno::Errno;
 use nix::fcntl::{OFlag, open, openat};
 use nix::sys::stat::Mode;
 
-use super::bound::bound;
-use super::hours::Hours;
-use super::log::OpenLog;
+use super::hour_index::LogHourIndex;
+use super::open_log::OpenLogFile;
+use super::trim::bound;
 use crate::account::EngineAccount;
 use crate::error::EngineError;
 
@@ -24,7 +24,7 @@ const HOURS_BYTES_MAX: u64 = 64 << 10;
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
 )]
-pub enum EngineLog {
+pub enum EngineLogKind {
     /// PostgreSQL's server log.
     Postgres,
     /// MariaDB's error log.
@@ -39,24 +39,24 @@ pub enum EngineLog {
     Cache,
 }
 
-impl EngineLog {
+impl EngineLogKind {
     /// The logs of all SQL engines. A given server has only some of them.
-    pub const ALL: [EngineLog; 5] = [
-        EngineLog::Postgres,
-        EngineLog::Mariadb,
-        EngineLog::SlowQuery,
-        EngineLog::General,
-        EngineLog::Audit,
+    pub const ALL: [EngineLogKind; 5] = [
+        EngineLogKind::Postgres,
+        EngineLogKind::Mariadb,
+        EngineLogKind::SlowQuery,
+        EngineLogKind::General,
+        EngineLogKind::Audit,
     ];
 
     fn file_name(self) -> &'static str {
         match self {
-            EngineLog::Postgres => "postgres.log",
-            EngineLog::Mariadb => "mariadb.log",
-            EngineLog::SlowQuery => "slow.log",
-            EngineLog::General => "general.log",
-            EngineLog::Audit => "audit.log",
-            EngineLog::Cache => "server.log",
+            EngineLogKind::Postgres => "postgres.log",
+            EngineLogKind::Mariadb => "mariadb.log",
+            EngineLogKind::SlowQuery => "slow.log",
+            EngineLogKind::General => "general.log",
+            EngineLogKind::Audit => "audit.log",
+            EngineLogKind::Cache => "server.log",
         }
     }
 
@@ -90,13 +90,13 @@ impl LogFolder {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn open(&self, log: EngineLog) -> Result<Option<OpenLog>, EngineError> {
-        let opened = || -> io::Result<Option<OpenLog>> {
+    pub fn open(&self, log: EngineLogKind) -> Result<Option<OpenLogFile>, EngineError> {
+        let opened = || -> io::Result<Option<OpenLogFile>> {
             let Some(file) = self.open_file(log.file_name(), OFlag::O_RDONLY)? else {
                 return Ok(None);
             };
-            let hours = (log == EngineLog::Postgres).then(|| self.hours());
-            OpenLog::new(file, hours.transpose()?).map(Some)
+            let hours = (log == EngineLogKind::Postgres).then(|| self.hours());
+            OpenLogFile::new(file, hours.transpose()?).map(Some)
         };
         opened().map_err(self.failed("read", log.file_name()))
     }
@@ -106,10 +106,10 @@ impl LogFolder {
     ///
     /// # Errors
     /// [`EngineError::Io`]: the remaining log files were not processed.
-    pub fn keep(&self, account: &EngineAccount, now_ms: u64) -> Result<(), EngineError> {
-        for log in EngineLog::ALL {
+    pub fn index_and_trim(&self, account: &EngineAccount, now_ms: u64) -> Result<(), EngineError> {
+        for log in EngineLogKind::ALL {
             // The audit plugin limits the size of its log itself.
-            if log == EngineLog::Audit {
+            if log == EngineLogKind::Audit {
                 continue;
             }
             let name = log.file_name();
@@ -119,7 +119,7 @@ impl LogFolder {
                 Ok(file)
             };
             let file = bounded().map_err(self.failed("bound", name))?;
-            if let Some(file) = file.filter(|_| log == EngineLog::Postgres) {
+            if let Some(file) = file.filter(|_| log == EngineLogKind::Postgres) {
                 self.keep_hours(&file, account, now_ms)?;
             }
         }
@@ -133,8 +133,8 @@ impl LogFolder {
         now_ms: u64,
     ) -> Result<(), EngineError> {
         let before = self.hours().map_err(self.failed("read", HOURS))?;
-        let turned = before.turned(log, now_ms);
-        let hours = turned.map_err(self.failed("bound", EngineLog::Postgres.file_name()))?;
+        let turned = before.advanced_to(log, now_ms);
+        let hours = turned.map_err(self.failed("bound", EngineLogKind::Postgres.file_name()))?;
         if hours == before {
             return Ok(());
         }
@@ -142,12 +142,12 @@ impl LogFolder {
         account.write_private(&path, &hours.to_text())
     }
 
-    fn hours(&self) -> io::Result<Hours> {
+    fn hours(&self) -> io::Result<LogHourIndex> {
         let mut text = Vec::new();
         if let Some(file) = self.open_file(HOURS, OFlag::O_RDONLY)? {
             file.take(HOURS_BYTES_MAX).read_to_end(&mut text)?;
         }
-        Ok(Hours::parse(&String::from_utf8_lossy(&text)))
+        Ok(LogHourIndex::parse(&String::from_utf8_lossy(&text)))
     }
 
     /// Opens a log file safely. The engine account owns the server's files, so no symlink or FIFO there may redirect or block the
@@ -197,17 +197,17 @@ mod tests {
     fn a_node_notes_where_an_hour_begins() {
         let root = tempfile::tempdir().unwrap();
         let account = EngineAccount::resolve(None).unwrap();
-        let path = EngineLog::Postgres.below(&root.path().join("db-A"));
+        let path = EngineLogKind::Postgres.below(&root.path().join("db-A"));
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         let logs = LogFolder::new(root.path(), "db-A").unwrap();
         let hour_ms = 3_600_000;
         let mut text = String::new();
         for (hour, line) in [(500_000, "a\n"), (500_000, "b\n"), (500_001, "c\n")] {
-            logs.keep(&account, hour * hour_ms).unwrap();
+            logs.index_and_trim(&account, hour * hour_ms).unwrap();
             text += line;
             fs::write(&path, &text).unwrap();
         }
-        let log = logs.open(EngineLog::Postgres).unwrap().unwrap();
+        let log = logs.open(EngineLogKind::Postgres).unwrap().unwrap();
         let reported = log.stretches().iter().map(|part| {
             let all = log.read(part, part.from, None).unwrap();
             (part.hour_ms.unwrap() / hour_ms, all.text)
@@ -224,17 +224,21 @@ mod tests {
         let members = root.path().join("members");
         fs::create_dir_all(members.join("db-A/log")).unwrap();
         let logs = LogFolder::new(&members, "db-A").unwrap();
-        assert!(logs.open(EngineLog::SlowQuery).unwrap().is_none());
-        symlink(&secret, EngineLog::SlowQuery.below(&members.join("db-A"))).unwrap();
-        assert!(logs.open(EngineLog::SlowQuery).is_err());
+        assert!(logs.open(EngineLogKind::SlowQuery).unwrap().is_none());
+        symlink(
+            &secret,
+            EngineLogKind::SlowQuery.below(&members.join("db-A")),
+        )
+        .unwrap();
+        assert!(logs.open(EngineLogKind::SlowQuery).is_err());
         fs::create_dir_all(root.path().join("elsewhere/log")).unwrap();
         fs::copy(&secret, root.path().join("elsewhere/log/slow.log")).unwrap();
         symlink(root.path().join("elsewhere"), members.join("db-B")).unwrap();
         let linked = LogFolder::new(&members, "db-B").unwrap();
-        assert!(linked.open(EngineLog::SlowQuery).is_err());
+        assert!(linked.open(EngineLogKind::SlowQuery).is_err());
         symlink(root.path(), root.path().join("disk")).unwrap();
         let on_disk = LogFolder::new(&root.path().join("disk"), "elsewhere").unwrap();
-        assert!(on_disk.open(EngineLog::SlowQuery).unwrap().is_some());
+        assert!(on_disk.open(EngineLogKind::SlowQuery).unwrap().is_some());
     }
 
     #[test]

@@ -8,15 +8,15 @@
 //!   |·······················|====== hour 13 ======|== hour 14 ==|
 //! ```
 
-mod bound;
 mod export;
 mod folder;
-mod hours;
-mod log;
+mod hour_index;
+mod open_log;
 mod portion;
+mod trim;
 
-pub(crate) use bound::bound;
-pub use export::Excerpt;
-pub use folder::{EngineLog, LogFolder};
-pub use log::{LogStretch, OpenLog};
-pub use portion::Portion;
+pub use export::LogExcerpt;
+pub use folder::{EngineLogKind, LogFolder};
+pub use open_log::{ListedLogRange, OpenLogFile};
+pub use portion::LogPortion;
+pub(crate) use trim::bound;

@@ -11,7 +11,7 @@ const CHAR_BYTES_MAX: usize = 4;
 
 /// One page of text read from a server log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Portion {
+pub struct LogPortion {
     /// The text, with invalid UTF-8 replaced.
     pub text: String,
     /// Where the text ends in the log.
@@ -21,7 +21,12 @@ pub struct Portion {
 }
 
 /// Reads the first lines between `at` and `to`.
-pub(super) fn from(log: &File, at: u64, to: u64, lines_max: Option<usize>) -> io::Result<Portion> {
+pub(super) fn from(
+    log: &File,
+    at: u64,
+    to: u64,
+    lines_max: Option<usize>,
+) -> io::Result<LogPortion> {
     let bytes = read(log, at, to)?;
     let is_all = at + length(&bytes) >= to;
     let mut ends = memchr::memchr_iter(b'\n', &bytes).map(|at| at + 1);
@@ -31,7 +36,7 @@ pub(super) fn from(log: &File, at: u64, to: u64, lines_max: Option<usize>) -> io
         None if is_all => bytes.len(),
         None => memchr::memrchr(b'\n', &bytes).map_or_else(|| complete_chars(&bytes), |at| at + 1),
     };
-    Ok(Portion {
+    Ok(LogPortion {
         text: String::from_utf8_lossy(&bytes[..end]).into_owned(),
         end: at + length(&bytes[..end]),
         more: at + length(&bytes[..end]) < to && end > 0,
@@ -39,7 +44,7 @@ pub(super) fn from(log: &File, at: u64, to: u64, lines_max: Option<usize>) -> io
 }
 
 /// The last lines between `from` and `to`.
-pub(super) fn last(log: &File, from: u64, to: u64, lines_max: usize) -> io::Result<Portion> {
+pub(super) fn last(log: &File, from: u64, to: u64, lines_max: usize) -> io::Result<LogPortion> {
     let begin = from.max(to.saturating_sub(PORTION_BYTES_MAX));
     let bytes = read(log, begin, to)?;
     let body = bytes.strip_suffix(b"\n").unwrap_or(&bytes);
@@ -50,7 +55,7 @@ pub(super) fn last(log: &File, from: u64, to: u64, lines_max: usize) -> io::Resu
         // The read began mid-line: drop that partial line, unless it is all that was read.
         None => memchr::memchr(b'\n', body).map_or(0, |at| at + 1),
     };
-    Ok(Portion {
+    Ok(LogPortion {
         text: String::from_utf8_lossy(&bytes[start..]).into_owned(),
         end: begin + length(&bytes),
         more: false,

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::paths::MemberPaths;
 use crate::account::EngineAccount;
-use crate::durable;
+use crate::durable_files;
 use crate::error::EngineError;
 use crate::folder::fnv1a;
 
@@ -45,7 +45,7 @@ pub struct MemberMarker {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Envelope {
+struct MarkerFileEnvelope {
     format: String,
     version: u32,
     member: MemberMarker,
@@ -59,14 +59,14 @@ impl MemberMarker {
     /// [`EngineError::Io`]; the previous file is then unchanged.
     pub fn write(&self, paths: &MemberPaths, account: &EngineAccount) -> Result<(), EngineError> {
         let failed = || EngineError::io(format!("write {}", paths.marker().display()));
-        let envelope = Envelope {
+        let envelope = MarkerFileEnvelope {
             format: FORMAT.to_owned(),
             version: VERSION,
             member: self.clone(),
             checksum: self.checksum(),
         };
         let text = serde_json::to_vec_pretty(&envelope).map_err(|e| failed()(e.into()))?;
-        durable::write_atomically(&paths.marker(), &text, 0o600, account).map_err(failed())
+        durable_files::write_atomically(&paths.marker(), &text, 0o600, account).map_err(failed())
     }
 
     /// Reads `member.json`, which identifies the member's folder; `None` if it is missing.
@@ -84,7 +84,7 @@ impl MemberMarker {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(EngineError::io(format!("read {}", path.display()))(error)),
         };
-        let envelope: Envelope =
+        let envelope: MarkerFileEnvelope =
             serde_json::from_slice(&bytes).map_err(|e| wrong(e.to_string()))?;
         if envelope.format != FORMAT || envelope.version != VERSION {
             return Err(wrong(format!(
@@ -102,7 +102,7 @@ impl MemberMarker {
     #[must_use]
     pub fn is_damaged(paths: &MemberPaths) -> bool {
         match fs::read(paths.marker()) {
-            Ok(bytes) => match serde_json::from_slice::<Envelope>(&bytes) {
+            Ok(bytes) => match serde_json::from_slice::<MarkerFileEnvelope>(&bytes) {
                 Ok(it) => it.version == VERSION && it.checksum != it.member.checksum(),
                 Err(_) => serde_json::from_slice::<serde_json::Value>(&bytes).is_err(),
             },

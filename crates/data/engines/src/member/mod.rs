@@ -1,12 +1,12 @@
 //! The folder of one database server (member), for any SQL engine: its layout, its identity file, and the staging copies beside its
 //! data.
 
-mod fresh;
 mod marker;
 mod observations;
 mod paths;
-mod upgraded;
+mod replacement_copy;
+mod upgraded_copy;
 
 pub use marker::{MemberMarker, MemberRole};
-pub use observations::{FlushedPosition, ReceivedTransaction, Request};
+pub use observations::{FlushedPositionFile, MaintenanceRequest, ReceivedTransaction};
 pub use paths::{DataState, MemberPaths};

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 
 use super::paths::MemberPaths;
 use crate::account::EngineAccount;
-use crate::durable;
+use crate::durable_files;
 use crate::error::EngineError;
 use crate::folder::fnv1a;
 
@@ -28,7 +28,7 @@ const RECEIVED_FORMAT: &str = "quorate-received 1";
 
 /// Something that is to be done to a member's data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Request {
+pub enum MaintenanceRequest {
     /// Verify its checksums now.
     Scrub,
     /// Replace it with a fresh copy.
@@ -37,9 +37,9 @@ pub enum Request {
 
 /// The open file of a member's flushed position. Once the file is removed, a late write has no effect.
 #[derive(Debug)]
-pub struct FlushedPosition(File);
+pub struct FlushedPositionFile(File);
 
-impl FlushedPosition {
+impl FlushedPositionFile {
     /// Overwrites one sector in place: that is atomic, and works on a full disk. Blocks.
     ///
     /// # Errors
@@ -81,13 +81,13 @@ impl ReceivedTransaction {
     }
 }
 
-fn open(path: &Path) -> io::Result<FlushedPosition> {
+fn open(path: &Path) -> io::Result<FlushedPositionFile> {
     let mut options = File::options();
     options.write(true).create(true).mode(0o600);
     options
         .custom_flags(nix::libc::O_NOFOLLOW)
         .open(path)
-        .map(FlushedPosition)
+        .map(FlushedPositionFile)
 }
 
 fn line(position: u64) -> String {
@@ -116,10 +116,10 @@ impl MemberPaths {
         self.root().join("scrub.json")
     }
 
-    fn request(&self, request: Request) -> PathBuf {
+    fn request(&self, request: MaintenanceRequest) -> PathBuf {
         self.root().join(match request {
-            Request::Scrub => "scrub-wanted",
-            Request::Rebuild => "rebuild-wanted",
+            MaintenanceRequest::Scrub => "scrub-wanted",
+            MaintenanceRequest::Rebuild => "rebuild-wanted",
         })
     }
 
@@ -127,7 +127,7 @@ impl MemberPaths {
     ///
     /// # Errors
     /// Any file system error.
-    pub fn open_flushed(&self) -> io::Result<FlushedPosition> {
+    pub fn open_flushed(&self) -> io::Result<FlushedPositionFile> {
         open(&self.flushed())
     }
 
@@ -135,7 +135,7 @@ impl MemberPaths {
     ///
     /// # Errors
     /// Any file system error.
-    pub fn open_received(&self) -> io::Result<FlushedPosition> {
+    pub fn open_received(&self) -> io::Result<FlushedPositionFile> {
         open(&self.received())
     }
 
@@ -167,28 +167,33 @@ impl MemberPaths {
         let records = [self.checkpoint_extent(), self.received(), self.flushed()];
         let removed = records
             .iter()
-            .try_for_each(|record| durable::remove(record));
+            .try_for_each(|record| durable_files::remove(record));
         removed.map_err(EngineError::io("forget the log's position"))
     }
 
     /// Forgets what held only for data that is gone.
     pub(super) fn forget_observations(&self) -> Result<(), EngineError> {
         self.forget_flushed()?;
-        durable::remove(&self.last_scrub()).map_err(EngineError::io("forget the last scrub"))?;
-        self.withdraw(Request::Rebuild)
+        durable_files::remove(&self.last_scrub())
+            .map_err(EngineError::io("forget the last scrub"))?;
+        self.withdraw(MaintenanceRequest::Rebuild)
     }
 
     /// Records a request.
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn ask_for(&self, request: Request, account: &EngineAccount) -> Result<(), EngineError> {
+    pub fn ask_for(
+        &self,
+        request: MaintenanceRequest,
+        account: &EngineAccount,
+    ) -> Result<(), EngineError> {
         account.write_private(&self.request(request), "")
     }
 
     /// Whether a request is pending.
     #[must_use]
-    pub fn is_asked_for(&self, request: Request) -> bool {
+    pub fn is_asked_for(&self, request: MaintenanceRequest) -> bool {
         self.request(request).exists()
     }
 
@@ -196,8 +201,8 @@ impl MemberPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn withdraw(&self, request: Request) -> Result<(), EngineError> {
-        durable::remove(&self.request(request)).map_err(EngineError::io("remove a request"))
+    pub fn withdraw(&self, request: MaintenanceRequest) -> Result<(), EngineError> {
+        durable_files::remove(&self.request(request)).map_err(EngineError::io("remove a request"))
     }
 }
 

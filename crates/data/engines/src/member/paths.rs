@@ -19,15 +19,15 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_disposal::Disposal;
+use quorate_disposal::DisposalReason;
 
 use crate::account::EngineAccount;
-use crate::durable;
+use crate::disk_usage::bytes_below;
+use crate::durable_files;
 use crate::error::EngineError;
 use crate::folder::{EngineFolder, TlsFiles, TlsPem};
-use crate::logs::EngineLog;
-use crate::measure::bytes_below;
-use crate::strays;
+use crate::logs::EngineLogKind;
+use crate::stray_processes;
 
 /// The longest name that PostgreSQL puts in its socket's folder.
 const SOCKET_NAME: &str = ".s.PGSQL.65535";
@@ -147,7 +147,7 @@ impl MemberPaths {
     /// The server's log.
     #[must_use]
     pub fn log(&self) -> PathBuf {
-        EngineLog::Postgres.below(self.root())
+        EngineLogKind::Postgres.below(self.root())
     }
 
     /// The folder of the server's Unix socket.
@@ -187,7 +187,7 @@ impl MemberPaths {
         self.folder.prepare_socket(account)?;
         // Remove stale PID and signal files. A recorded PID may have been reused by an unrelated process.
         let stale = ["postmaster.pid", "promote"].map(|name| self.data().join(name));
-        strays::clear(&self.folder, &self.data(), &stale).await
+        stray_processes::clear(&self.folder, &self.data(), &stale).await
     }
 
     /// Writes the certificates that the server shows to its clients.
@@ -231,14 +231,14 @@ impl MemberPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn remove_data(&self, disposal: &Disposal) -> Result<(), EngineError> {
+    pub fn remove_data(&self, disposal: &DisposalReason) -> Result<(), EngineError> {
         let failed = || EngineError::io(format!("remove the data below {}", self.root().display()));
         self.discard_fresh()?;
         self.discard_upgrade()?;
         disposal.remove(&self.data()).map_err(failed())?;
         self.forget_observations()?;
-        durable::remove_tree(&self.copying()).map_err(failed())?;
-        durable::remove(&self.rewinding()).map_err(failed())?;
+        durable_files::remove_tree(&self.copying()).map_err(failed())?;
+        durable_files::remove(&self.rewinding()).map_err(failed())?;
         let _ = fs::remove_dir_all(self.socket());
         Ok(())
     }
@@ -247,9 +247,9 @@ impl MemberPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn remove_all(&self, disposal: &Disposal) -> Result<(), EngineError> {
+    pub fn remove_all(&self, disposal: &DisposalReason) -> Result<(), EngineError> {
         self.remove_data(disposal)?;
-        durable::remove_tree(self.root())
+        durable_files::remove_tree(self.root())
             .map_err(EngineError::io(format!("remove {}", self.root().display())))
     }
 }
@@ -282,7 +282,7 @@ mod tests {
         assert_eq!(paths.data_state(), DataState::Whole);
         fs::write(paths.rewinding(), "").unwrap();
         assert_eq!(paths.data_state(), DataState::HalfRewound);
-        paths.remove_data(&Disposal::UserAsked).unwrap();
+        paths.remove_data(&DisposalReason::UserAsked).unwrap();
         assert_eq!(paths.data_state(), DataState::Missing);
     }
 }

@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 use tokio_rustls::TlsConnector;
 
-use super::info::ServerInfo;
+use super::info::RedisServerInfo;
 use crate::error::EngineError;
 
 /// The timeout for a Redis server's reply to a command.
@@ -25,11 +25,11 @@ const ANSWER_WAIT: Duration = Duration::from_secs(3);
 
 /// A connection to a server, made when it is needed and again when it broke.
 pub struct RedisClient {
-    connector: Connector,
+    connector: RedisConnector,
     kept: Mutex<Option<MultiplexedConnection>>,
 }
 
-enum Connector {
+enum RedisConnector {
     Plain(Box<Client>),
     Tls(Box<TlsSettings>),
 }
@@ -79,7 +79,9 @@ impl RedisClient {
                 answer: e.to_string(),
             })?,
         };
-        Ok(RedisClient::with_connector(Connector::Tls(Box::new(tls))))
+        Ok(RedisClient::with_connector(RedisConnector::Tls(Box::new(
+            tls,
+        ))))
     }
 
     fn plain(
@@ -92,12 +94,12 @@ impl RedisClient {
             .map(|info| info.set_redis_settings(login(account, password)))
             .and_then(Client::open)
             .map_err(EngineError::redis("open a client"))?;
-        Ok(RedisClient::with_connector(Connector::Plain(Box::new(
-            client,
-        ))))
+        Ok(RedisClient::with_connector(RedisConnector::Plain(
+            Box::new(client),
+        )))
     }
 
-    fn with_connector(connector: Connector) -> RedisClient {
+    fn with_connector(connector: RedisConnector) -> RedisClient {
         RedisClient {
             connector,
             kept: Mutex::new(None),
@@ -113,12 +115,12 @@ impl RedisClient {
             .set_connection_timeout(Some(ANSWER_WAIT))
             .set_response_timeout(Some(ANSWER_WAIT));
         let made = match &self.connector {
-            Connector::Plain(client) => {
+            RedisConnector::Plain(client) => {
                 client
                     .get_multiplexed_async_connection_with_config(&config)
                     .await?
             }
-            Connector::Tls(tls) => tokio::time::timeout(ANSWER_WAIT, tls.connect(config))
+            RedisConnector::Tls(tls) => tokio::time::timeout(ANSWER_WAIT, tls.connect(config))
                 .await
                 .unwrap_or_else(|_| Err(late()))?,
         };
@@ -211,7 +213,7 @@ impl RedisClient {
     /// # Errors
     /// [`EngineError::Redis`].
     pub(crate) async fn subscribe(&self, channels: &[&str]) -> Result<PubSub, EngineError> {
-        let Connector::Plain(client) = &self.connector else {
+        let RedisConnector::Plain(client) = &self.connector else {
             return Err(EngineError::Unexpected {
                 doing: String::from("SUBSCRIBE"),
                 answer: String::from("only a server's own socket can be subscribed to"),
@@ -229,16 +231,18 @@ impl RedisClient {
     }
 
     /// Checks that the server responds and has loaded its data. The error says why it is not ready.
-    pub(crate) async fn is_ready(&self) -> Result<(), Unready> {
+    pub(crate) async fn is_ready(&self) -> Result<(), NotReadyReason> {
         match self.try_ask::<String>(&command(&["PING"])).await {
             Ok(_) => Ok(()),
             Err(e) if e.kind() == ErrorKind::Server(ServerErrorKind::BusyLoading) => {
-                Err(Unready::Loading)
+                Err(NotReadyReason::Loading)
             }
             // A replica that refuses to serve stale data still counts as ready.
             Err(e) if e.kind() == ErrorKind::Server(ServerErrorKind::MasterDown) => Ok(()),
-            Err(e) if e.kind() == ErrorKind::AuthenticationFailed => Err(Unready::Refused(e)),
-            Err(e) => Err(Unready::Silent(e)),
+            Err(e) if e.kind() == ErrorKind::AuthenticationFailed => {
+                Err(NotReadyReason::Refused(e))
+            }
+            Err(e) => Err(NotReadyReason::Silent(e)),
         }
     }
 
@@ -246,7 +250,7 @@ impl RedisClient {
     ///
     /// # Errors
     /// [`EngineError::Redis`].
-    pub async fn info(&self) -> Result<ServerInfo, EngineError> {
+    pub async fn info(&self) -> Result<RedisServerInfo, EngineError> {
         let command = command(&["INFO"]);
         // Sentinel disconnects a server's clients when roles change, so the cached connection may be dead.
         let text: Result<String, RedisError> = match self.try_ask(&command).await {
@@ -254,7 +258,7 @@ impl RedisClient {
             answer => answer,
         };
         let text = text.map_err(EngineError::redis("INFO"))?;
-        Ok(ServerInfo::parse(&text))
+        Ok(RedisServerInfo::parse(&text))
     }
 
     /// Whether the server is a primary. With `Durability=sync` this command, unlike INFO, waits until earlier writes are confirmed
@@ -262,7 +266,7 @@ impl RedisClient {
     ///
     /// # Errors
     /// [`EngineError::Redis`].
-    pub async fn leads(&self) -> Result<bool, EngineError> {
+    pub async fn is_primary(&self) -> Result<bool, EngineError> {
         let role: Vec<redis::Value> = self.ask(&["ROLE"]).await?;
         Ok(role.first() == Some(&redis::Value::BulkString(b"master".to_vec())))
     }
@@ -403,7 +407,7 @@ fn late() -> RedisError {
 
 /// Why a server is not ready.
 #[derive(Debug)]
-pub(crate) enum Unready {
+pub(crate) enum NotReadyReason {
     /// The server is still loading its data.
     Loading,
     /// The server rejects the account or its password.

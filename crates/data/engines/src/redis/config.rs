@@ -29,7 +29,7 @@ const CLUSTER_NODE_TIMEOUT_MS: u32 = 1_500;
 
 /// A server's settings for cluster mode. Its primary is recorded in `nodes.conf`, not in the configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ClusterMode {
+pub struct RedisClusterSettings {
     /// The port of the Redis cluster bus.
     pub bus_port: u16,
 }
@@ -44,7 +44,7 @@ pub struct RedisConfig {
     /// The primary to replicate from; none for a primary, and in a cluster.
     pub primary: Option<SocketAddr>,
     /// The cluster mode settings; none if cluster mode is off. Needs version 7.0.
-    pub cluster: Option<ClusterMode>,
+    pub cluster: Option<RedisClusterSettings>,
     /// Whether CONFIG is renamed, so that clients get an unknown-command error as at AWS. Sentinels must be told the other name.
     pub hides_config: bool,
     /// The password of the internal accounts. It goes into the configuration file (mode 0600), nowhere else.
@@ -52,23 +52,23 @@ pub struct RedisConfig {
     /// Redis settings from the parameter group and the node type, as name and value. A name may repeat.
     pub parameters: Vec<(String, String)>,
     /// Optional features: a proxy in front, an append-only file, a module.
-    pub extras: RedisExtras,
+    pub extras: RedisFeatures,
 }
 
 /// A Redis server's optional features: a proxy in front, an append-only file, a module.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RedisExtras {
+pub struct RedisFeatures {
     /// Whether our proxy (the front) listens on the server's port. The server itself then has only its Unix socket.
     pub is_fronted: bool,
     /// When the server fsyncs its append-only file; none if it keeps no such file.
-    pub log_sync: Option<LogSync>,
+    pub log_sync: Option<AofSyncPolicy>,
     /// A module to load.
     pub module: Option<PathBuf>,
 }
 
 /// When a server syncs its append-only file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LogSync {
+pub enum AofSyncPolicy {
     /// Fsync before any reply to a client, and before a replica acknowledges anything.
     Always,
     /// Fsync the append-only file once a second.
@@ -152,7 +152,7 @@ impl RedisConfig {
         if paths.has_log() {
             line("appendonly", &["yes"])?;
         }
-        if self.extras.log_sync == Some(LogSync::Always) {
+        if self.extras.log_sync == Some(AofSyncPolicy::Always) {
             line("appendfsync", &["always"])?;
             // The proxy that delays replies until writes are durable needs `DEBUG`. Clients' accounts may not run it.
             line("enable-debug-command", &["local"])?;
@@ -168,7 +168,7 @@ impl RedisConfig {
 
     fn cluster_lines(
         &self,
-        cluster: &ClusterMode,
+        cluster: &RedisClusterSettings,
         paths: &RedisPaths,
         line: &mut impl FnMut(&str, &[&str]) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
@@ -258,7 +258,7 @@ mod tests {
             hides_config: false,
             inner_password: String::from("inner"),
             parameters: Vec::new(),
-            extras: RedisExtras::default(),
+            extras: RedisFeatures::default(),
         };
         change(&mut config);
         config.render(&paths)
@@ -294,12 +294,12 @@ mod tests {
     #[test]
     fn a_server_of_a_cluster_says_where_it_is_and_shows_a_certificate_on_the_bus() {
         let bus_port = 10_001;
-        let file = render(|c| c.cluster = Some(ClusterMode { bus_port })).unwrap();
+        let file = render(|c| c.cluster = Some(RedisClusterSettings { bus_port })).unwrap();
         assert!(file.contains("\ncluster-enabled \"yes\"\n"), "{file}");
         assert!(file.contains("\ncluster-announce-port \"20001\"\n"));
         assert!(file.contains("\ncluster-port \"10001\"\n") && !file.contains("replicaof"));
         let file = render(|c| {
-            c.cluster = Some(ClusterMode { bus_port });
+            c.cluster = Some(RedisClusterSettings { bus_port });
             c.tls = RedisTls::Only;
         })
         .unwrap();
@@ -312,7 +312,7 @@ mod tests {
         let file = render(|c| {
             c.parameters
                 .push((String::from("appendfsync"), String::from("everysec")));
-            c.extras.log_sync = Some(LogSync::Always);
+            c.extras.log_sync = Some(AofSyncPolicy::Always);
         })
         .unwrap();
         let last = file.lines().rfind(|line| line.starts_with("appendfsync"));

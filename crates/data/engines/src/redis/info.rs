@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 /// A server's state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ServerInfo {
+pub struct RedisServerInfo {
     /// An id that changes with each server start.
     pub run_id: String,
     /// Whether the server is still loading its data.
@@ -25,25 +25,25 @@ pub struct ServerInfo {
     /// Whether the server has a complete append-only file. False while the file is being rewritten.
     pub is_logging: bool,
     /// The replicas that have finished their initial sync and receive the replication stream.
-    pub followers: Vec<Follower>,
+    pub followers: Vec<ConnectedReplica>,
     /// Full resyncs that the server has begun to serve since it started.
     pub full_copies: u64,
 }
 
 /// A replica as its primary sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Follower {
+pub struct ConnectedReplica {
     /// The address that the replica announces.
     pub address: SocketAddr,
     /// Whole seconds since the replica last acknowledged an offset, which it normally does every second.
     pub silent_s: u64,
 }
 
-impl Follower {
+impl ConnectedReplica {
     /// Reads `ip=10.0.0.1,port=6379,state=online,offset=42,lag=0`.
-    fn parse(line: &str) -> Option<Follower> {
+    fn parse(line: &str) -> Option<ConnectedReplica> {
         let field = |name: &str| line.split(',').find_map(|field| field.strip_prefix(name));
-        let follower = Follower {
+        let follower = ConnectedReplica {
             address: SocketAddr::new(field("ip=")?.parse().ok()?, field("port=")?.parse().ok()?),
             silent_s: field("lag=")?.parse().ok()?,
         };
@@ -65,10 +65,10 @@ pub struct ReplicaInfo {
     pub was_linked: bool,
 }
 
-impl ServerInfo {
+impl RedisServerInfo {
     /// Parses the output of Redis's `INFO`. Missing fields get default values.
     #[must_use]
-    pub fn parse(text: &str) -> ServerInfo {
+    pub fn parse(text: &str) -> RedisServerInfo {
         let fields: BTreeMap<&str, &str> = text
             .lines()
             .filter_map(|line| line.trim().split_once(':'))
@@ -99,7 +99,7 @@ impl ServerInfo {
             Some(_) => number("slave_repl_offset"),
             None => number("master_repl_offset"),
         };
-        ServerInfo {
+        RedisServerInfo {
             run_id: fields.get("run_id").copied().unwrap_or_default().to_owned(),
             loading: is("loading", "1"),
             replica,
@@ -115,7 +115,7 @@ impl ServerInfo {
             followers: fields
                 .values()
                 .copied()
-                .filter_map(Follower::parse)
+                .filter_map(ConnectedReplica::parse)
                 .collect(),
             full_copies: number("sync_full"),
         }
@@ -130,9 +130,9 @@ mod tests {
     fn a_fenced_replica_keeps_its_offset_when_its_link_closes() {
         let text =
             "role:slave\nmaster_link_status:down\nslave_repl_offset:1\nmaster_repl_offset:140\n";
-        assert_eq!(ServerInfo::parse(text).offset, 140);
+        assert_eq!(RedisServerInfo::parse(text).offset, 140);
         let copying = format!("{text}master_sync_in_progress:1");
-        assert_eq!(ServerInfo::parse(&copying).offset, 1);
+        assert_eq!(RedisServerInfo::parse(&copying).offset, 1);
     }
 
     #[test]
@@ -140,16 +140,16 @@ mod tests {
         let text = "# Replication\r\nrole:slave\r\nmaster_host:127.0.1.1\r\nmaster_port:20001\r\n\
             master_link_status:up\r\nmaster_sync_in_progress:0\r\nslave_repl_offset:140\r\n\
             master_last_io_seconds_ago:3\r\nmaster_repl_offset:140\r\n# Memory\r\nused_memory:1024\r\nloading:0\r\n";
-        let info = ServerInfo::parse(text);
+        let info = RedisServerInfo::parse(text);
         let replica = info.replica.unwrap();
         assert_eq!(replica.primary, Some("127.0.1.1:20001".parse().unwrap()));
         assert!(replica.was_linked);
         assert!(replica.linked && !replica.copying && !info.loading);
         assert_eq!((info.offset, info.memory_bytes), (140, 1024));
         let info =
-            ServerInfo::parse("role:master\r\nconnected_slaves:2\r\nmaster_repl_offset:9\r\n");
+            RedisServerInfo::parse("role:master\r\nconnected_slaves:2\r\nmaster_repl_offset:9\r\n");
         assert_eq!((info.replica, info.replicas, info.offset), (None, 2, 9));
-        let strange = ServerInfo::parse("\u{0}garbage\nrole\n:::");
+        let strange = RedisServerInfo::parse("\u{0}garbage\nrole\n:::");
         assert_eq!((strange.replica, strange.offset), (None, 0));
     }
 }

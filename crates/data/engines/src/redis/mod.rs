@@ -5,30 +5,30 @@
 //! A server on this node is reached by its Unix socket, which only the engine's account and root can enter: so transit encryption
 //! needs no certificate on this side. Only slot migration talks to a server of another node.
 
-mod access;
+mod acl_rules;
+mod acl_users;
 mod client;
 mod cluster;
-mod cluster_orders;
+mod cluster_commands;
 mod config;
 mod info;
-mod live;
 mod memory;
 mod nodes_file;
 mod paths;
-mod rules;
+mod reconfigure;
 mod server;
 
-pub use access::{Accounts, ClientUser};
+pub use acl_rules::JSON_COMMANDS;
+pub use acl_users::{ClientAclUser, RedisAclUsers};
 pub use client::RedisClient;
 pub use cluster::{ClusterNode, ClusterNodeId, SLOTS};
-pub use cluster_orders::{Promotion, SlotOrder};
-pub use config::{ClusterMode, LogSync, RedisConfig, RedisExtras, RedisTls};
-pub use info::{Follower, ReplicaInfo, ServerInfo};
+pub use cluster_commands::{ReplicaPromotionMode, SetSlotState};
+pub use config::{AofSyncPolicy, RedisClusterSettings, RedisConfig, RedisFeatures, RedisTls};
+pub use info::{ConnectedReplica, RedisServerInfo, ReplicaInfo};
 pub use memory::MemoryUse;
-pub use nodes_file::ClusterLead;
+pub use nodes_file::ClusterPrimaryState;
 pub use paths::RedisPaths;
-pub use rules::JSON_COMMANDS;
-pub use server::{RedisHost, RedisServer, RunningRedis};
+pub use server::{RedisEnvironment, RedisServer, RunningRedis};
 
 pub(crate) use config::{HIDDEN_CONFIG, quoted, tls_lines};
 pub(crate) use server::wait_ready;

@@ -11,7 +11,7 @@ use crate::redis::ClusterNode;
 
 /// The state of a Redis cluster server whose `nodes.conf` makes it start as a primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ClusterLead {
+pub struct ClusterPrimaryState {
     /// The server's config epoch.
     pub epoch: u64,
     /// Whether the server owns slots. A primary without any may really be a replica whose `nodes.conf` update was lost in a power
@@ -20,10 +20,10 @@ pub struct ClusterLead {
 }
 
 /// Whether a server with this `nodes.conf` comes up as a primary.
-pub(crate) fn leads(file: &str) -> Option<ClusterLead> {
+pub(crate) fn starts_as_primary(file: &str) -> Option<ClusterPrimaryState> {
     let mut nodes = file.lines().filter_map(ClusterNode::parse);
     let own = nodes.find(|node| node.myself && node.leads)?;
-    Some(ClusterLead {
+    Some(ClusterPrimaryState {
         epoch: own.config_epoch,
         has_slots: !own.slots.is_empty(),
     })
@@ -97,15 +97,15 @@ mod tests {
 
     #[test]
     fn a_server_comes_up_as_what_its_file_says() {
-        let lead = |own| leads(&file(own, "slave - 0 0 4 connected"));
+        let lead = |own| starts_as_primary(&file(own, "slave - 0 0 4 connected"));
         let with = |has_slots| {
             let epoch = 4;
-            Some(ClusterLead { epoch, has_slots })
+            Some(ClusterPrimaryState { epoch, has_slots })
         };
         assert_eq!(lead("master - 0 0 4 connected 0-5460"), with(true));
         assert_eq!(lead("master - 0 0 4 connected"), with(false));
         assert_eq!(lead(&format!("slave {B} 0 0 4 connected")), None);
-        assert_eq!(leads(""), None);
+        assert_eq!(starts_as_primary(""), None);
     }
 
     #[test]

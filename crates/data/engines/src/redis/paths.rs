@@ -15,14 +15,14 @@ use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use quorate_disposal::Disposal;
+use quorate_disposal::DisposalReason;
 
 use crate::account::EngineAccount;
-use crate::durable;
+use crate::durable_files;
 use crate::error::EngineError;
 use crate::folder::{EngineFolder, TlsFiles, TlsPem};
-use crate::redis::nodes_file::{self, ClusterLead};
-use crate::strays;
+use crate::redis::nodes_file::{self, ClusterPrimaryState};
+use crate::stray_processes;
 
 const SAVE_FILE: &str = "dump.rdb";
 const LOG_FOLDER: &str = "appendonlydir";
@@ -83,8 +83,8 @@ impl RedisPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn leads_its_cluster(&self) -> Result<Option<ClusterLead>, EngineError> {
-        Ok(nodes_file::leads(&self.read_nodes()?))
+    pub fn cluster_primary_state(&self) -> Result<Option<ClusterPrimaryState>, EngineError> {
+        Ok(nodes_file::starts_as_primary(&self.read_nodes()?))
     }
 
     /// Makes a stopped cluster server start as a replica of the node that replaced it at `epoch`. False if its `nodes.conf` does
@@ -184,7 +184,7 @@ impl RedisPaths {
 
     /// Prepares for a server's start: kills leftover processes, and removes stale sockets and unfinished saves.
     pub(crate) async fn clear(&self) -> Result<(), EngineError> {
-        strays::clear(&self.folder, &self.data(), &[]).await?;
+        stray_processes::clear(&self.folder, &self.data(), &[]).await?;
         remove_unfinished_saves(&self.data()).map_err(EngineError::io("remove unfinished saves"))
     }
 
@@ -220,12 +220,12 @@ impl RedisPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn release_data(&self, replaced: &Disposal) -> Result<(), EngineError> {
+    pub fn release_data(&self, replaced: &DisposalReason) -> Result<(), EngineError> {
         // Append-only files have no position in the primary's stream, so their server always copies all.
         let is_kept = !self.held().join(LOG_FOLDER).exists()
             && fs::symlink_metadata(self.held().join(SAVE_FILE)).is_ok_and(|it| it.nlink() > 1);
         let released = if is_kept {
-            &Disposal::Scratch
+            &DisposalReason::Scratch
         } else {
             replaced
         }
@@ -237,14 +237,14 @@ impl RedisPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn remove_data(&self, disposal: &Disposal) -> Result<(), EngineError> {
+    pub fn remove_data(&self, disposal: &DisposalReason) -> Result<(), EngineError> {
         self.release_data(disposal)?;
         self.hold_data()?;
         let remove = || {
             disposal.remove(&self.held())?;
             self.data_files()?
                 .iter()
-                .try_for_each(|file| durable::remove(&self.data().join(file)))
+                .try_for_each(|file| durable_files::remove(&self.data().join(file)))
         };
         remove().map_err(EngineError::io("retire the data files"))
     }
@@ -273,7 +273,7 @@ impl RedisPaths {
     ///
     /// # Errors
     /// [`EngineError::Io`].
-    pub fn remove_all(&self, disposal: &Disposal) -> Result<(), EngineError> {
+    pub fn remove_all(&self, disposal: &DisposalReason) -> Result<(), EngineError> {
         let failed = || EngineError::io(format!("remove {}", self.root().display()));
         self.release_data(disposal)?;
         // A cache that persists nothing leaves nothing to keep.
@@ -286,7 +286,7 @@ impl RedisPaths {
             }
             _ => {}
         }
-        durable::remove_tree(self.root()).map_err(failed())
+        durable_files::remove_tree(self.root()).map_err(failed())
     }
 }
 

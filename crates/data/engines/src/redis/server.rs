@@ -5,37 +5,37 @@ use std::time::{Duration, Instant};
 use quorate_base::Backoff;
 
 use super::AGENT_ACCOUNT;
-use super::access::Accounts;
-use super::client::{RedisClient, Unready};
+use super::acl_users::RedisAclUsers;
+use super::client::{NotReadyReason, RedisClient};
 use super::config::{HIDDEN_CONFIG, RedisConfig};
 use super::paths::RedisPaths;
 use crate::account::EngineAccount;
-use crate::cgroup::Limits;
-use crate::clock::Deadline;
-use crate::discover_cache::RedisInstall;
+use crate::cache_installs::RedisInstall;
+use crate::cgroup::CgroupLimits;
 use crate::error::EngineError;
-use crate::guard::{GuardProgram, Signal};
-use crate::process::{EngineProcess, Launch, millis};
+use crate::lease_deadline::LeaseDeadline;
+use crate::process::{EngineProcess, LaunchOptions, millis};
+use crate::supervisor::{Signal, SupervisorProgram};
 
 const READY_POLL_BACKOFF: Backoff = Backoff::from_millis(5, 50);
 
 /// The Redis executable, OS account and supervisor program that all Redis servers of a node share.
 #[derive(Debug, Clone)]
-pub struct RedisHost {
+pub struct RedisEnvironment {
     /// The installed Redis or Valkey executable that the servers run.
     pub install: RedisInstall,
     /// The OS account that the server runs as.
     pub account: EngineAccount,
     /// The supervisor program under which the server runs.
-    pub guard: GuardProgram,
+    pub guard: SupervisorProgram,
 }
 
 /// One Redis or Valkey server, running or not.
 #[derive(Debug, Clone)]
 pub struct RedisServer {
-    host: RedisHost,
+    host: RedisEnvironment,
     paths: RedisPaths,
-    limits: Limits,
+    limits: CgroupLimits,
 }
 
 /// A started Redis or Valkey server: its process, and a client for it.
@@ -53,7 +53,7 @@ pub struct RunningRedis {
 impl RedisServer {
     /// Describes a Redis server on `paths`, without I/O.
     #[must_use]
-    pub fn new(host: RedisHost, paths: RedisPaths, limits: Limits) -> RedisServer {
+    pub fn new(host: RedisEnvironment, paths: RedisPaths, limits: CgroupLimits) -> RedisServer {
         RedisServer {
             host,
             paths,
@@ -69,8 +69,8 @@ impl RedisServer {
     pub async fn launch(
         &self,
         config: &RedisConfig,
-        accounts: &Accounts,
-        lease: Option<Deadline>,
+        accounts: &RedisAclUsers,
+        lease: Option<LeaseDeadline>,
     ) -> Result<RunningRedis, EngineError> {
         let paths = &self.paths;
         let account = &self.host.account;
@@ -80,7 +80,7 @@ impl RedisServer {
         let has_json = config.extras.module.is_some();
         account.write_private(&paths.acl(), &accounts.file(install, has_json))?;
         account.write_private(&paths.config(), &config.render(paths)?)?;
-        let process = EngineProcess::launch(Launch {
+        let process = EngineProcess::launch(LaunchOptions {
             guard: &self.host.guard,
             account,
             folder: paths.folder(),
@@ -137,7 +137,7 @@ impl RunningRedis {
     ///
     /// # Errors
     /// [`EngineError::Io`]; [`EngineError::Redis`] when the server refuses them: the older ones then stand.
-    pub async fn set_accounts(&self, accounts: &Accounts) -> Result<(), EngineError> {
+    pub async fn set_accounts(&self, accounts: &RedisAclUsers) -> Result<(), EngineError> {
         let file = accounts.file(&self.install, self.has_json);
         self.account.write_private(&self.paths.acl(), &file)?;
         self.client.load_acl().await
@@ -204,15 +204,15 @@ pub(crate) async fn wait_ready(
         }
         let phase = match client.is_ready().await {
             Ok(()) => return Ok(()),
-            Err(Unready::Refused(e)) => return Err(EngineError::redis("log in")(e)),
-            Err(Unready::Loading) => String::from("it is loading its data"),
-            Err(Unready::Silent(e)) => e.to_string(),
+            Err(NotReadyReason::Refused(e)) => return Err(EngineError::redis("log in")(e)),
+            Err(NotReadyReason::Loading) => String::from("it is loading its data"),
+            Err(NotReadyReason::Silent(e)) => e.to_string(),
         };
         if since.elapsed() > within {
             return Err(EngineError::NotReady {
                 waited_ms: millis(since.elapsed()),
                 phase,
-                log_tail: process.last_words(),
+                log_tail: process.read_log_tail(),
             });
         }
         tokio::time::sleep(backoff.next_pause()).await;

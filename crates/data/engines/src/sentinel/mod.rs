@@ -12,7 +12,7 @@ mod watch;
 
 pub use config::{SentinelConfig, sentinel_id};
 pub use server::{RunningSentinel, SentinelEvents, SentinelServer};
-pub use watch::{WatchedMaster, WatchedReplica, Watching};
+pub use watch::{SentinelMonitorSettings, WatchedMaster, WatchedReplica};
 
 /// The account of clients that ask where primaries and replicas are.
 pub const CLIENT_ACCOUNT: &str = "client";

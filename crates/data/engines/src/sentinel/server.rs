@@ -6,11 +6,11 @@ use std::time::Duration;
 use futures_util::StreamExt;
 
 use super::config::{SentinelConfig, epoch_in};
-use crate::cgroup::Limits;
+use crate::cgroup::CgroupLimits;
 use crate::error::EngineError;
-use crate::guard::Signal;
-use crate::process::{EngineProcess, Launch};
-use crate::redis::{AGENT_ACCOUNT, RedisClient, RedisHost, RedisPaths, wait_ready};
+use crate::process::{EngineProcess, LaunchOptions};
+use crate::redis::{AGENT_ACCOUNT, RedisClient, RedisEnvironment, RedisPaths, wait_ready};
+use crate::supervisor::Signal;
 
 /// Overrides of Sentinel's timers, whose defaults suit a 30 s timeout. It polls INFO every second instead of every 10 s, and
 /// pings servers and queries other Sentinels more than once a second. After a pause of its own it blocks failovers for 2 s
@@ -39,7 +39,7 @@ const TURNS: [&str; 1] = ["+switch-master"];
 /// A Sentinel, running or not.
 #[derive(Debug, Clone)]
 pub struct SentinelServer {
-    host: RedisHost,
+    host: RedisEnvironment,
     paths: RedisPaths,
 }
 
@@ -48,7 +48,7 @@ pub struct SentinelEvents(redis::aio::PubSub);
 
 impl SentinelEvents {
     /// Waits until the Sentinel announces a new primary. False if the connection has ended.
-    pub async fn turned(&mut self) -> bool {
+    pub async fn wait_for_new_primary(&mut self) -> bool {
         self.0.on_message().next().await.is_some()
     }
 }
@@ -63,7 +63,7 @@ pub struct RunningSentinel {
 impl SentinelServer {
     /// Describes a Sentinel on `paths`, without I/O.
     #[must_use]
-    pub fn new(host: RedisHost, paths: RedisPaths) -> SentinelServer {
+    pub fn new(host: RedisEnvironment, paths: RedisPaths) -> SentinelServer {
         SentinelServer { host, paths }
     }
 
@@ -90,7 +90,7 @@ impl SentinelServer {
         }
         account.write_private(&paths.acl(), &config.acl())?;
         account.write_private(&paths.config(), &config.render(paths)?)?;
-        let process = EngineProcess::launch(Launch {
+        let process = EngineProcess::launch(LaunchOptions {
             guard: &self.host.guard,
             account,
             folder: paths.folder(),
@@ -101,7 +101,7 @@ impl SentinelServer {
             ],
             data: paths.data(),
             log: paths.log(),
-            limits: &Limits::default(),
+            limits: &CgroupLimits::default(),
             lease: None,
             listen: config.listen,
             stop: Signal::Terminate,

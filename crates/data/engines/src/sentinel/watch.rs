@@ -15,7 +15,7 @@ const SILENT_AFTER_MS: u64 = 200;
 
 /// The settings with which a Sentinel monitors a primary.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Watching {
+pub struct SentinelMonitorSettings {
     /// The name by which clients ask the Sentinel for the primary: letters, digits, `.`, `-` and `_`.
     pub name: String,
     /// The address of the primary to monitor.
@@ -95,7 +95,7 @@ impl RedisClient {
     ///
     /// # Errors
     /// [`EngineError::Redis`]; the partial setup is rolled back.
-    pub async fn watch(&self, what: &Watching) -> Result<(), EngineError> {
+    pub async fn watch(&self, what: &SentinelMonitorSettings) -> Result<(), EngineError> {
         let ip = what.primary.ip().to_string();
         let port = what.primary.port().to_string();
         let quorum = what.quorum.to_string();
@@ -203,24 +203,24 @@ impl RedisClient {
     }
 }
 
-type Fields = BTreeMap<String, String>;
+type SentinelReplyFields = BTreeMap<String, String>;
 
-fn address(fields: &Fields) -> Option<SocketAddr> {
+fn address(fields: &SentinelReplyFields) -> Option<SocketAddr> {
     let ip: IpAddr = fields.get("ip")?.parse().ok()?;
     Some(SocketAddr::new(ip, fields.get("port")?.parse().ok()?))
 }
 
-fn has_flag(fields: &Fields, wanted: &str) -> bool {
+fn has_flag(fields: &SentinelReplyFields, wanted: &str) -> bool {
     let flags = fields.get("flags").map_or("", String::as_str);
     flags.split(',').any(|flag| flag == wanted)
 }
 
-fn number<N: std::str::FromStr + Default>(fields: &Fields, name: &str) -> N {
+fn number<N: std::str::FromStr + Default>(fields: &SentinelReplyFields, name: &str) -> N {
     let value = fields.get(name).and_then(|value| value.parse().ok());
     value.unwrap_or_default()
 }
 
-fn master(fields: &Fields) -> Option<WatchedMaster> {
+fn master(fields: &SentinelReplyFields) -> Option<WatchedMaster> {
     Some(WatchedMaster {
         name: fields.get("name")?.clone(),
         address: address(fields)?,
@@ -237,7 +237,7 @@ fn master(fields: &Fields) -> Option<WatchedMaster> {
     })
 }
 
-fn replica(fields: &Fields) -> Option<WatchedReplica> {
+fn replica(fields: &SentinelReplyFields) -> Option<WatchedReplica> {
     Some(WatchedReplica {
         address: address(fields)?,
         down: has_flag(fields, "s_down") || has_flag(fields, "disconnected"),

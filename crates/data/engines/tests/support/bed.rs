@@ -14,13 +14,13 @@ use tempfile::TempDir;
 pub(crate) const READY: Duration = Duration::from_secs(60);
 
 /// A test fixture: a folder for servers that the engine account can reach, and a certificate authority.
-pub(crate) struct Bed {
+pub(crate) struct ServerFixture {
     folder: TempDir,
     authority: CertifiedIssuer<'static, KeyPair>,
 }
 
-impl Bed {
-    pub(crate) fn new() -> Bed {
+impl ServerFixture {
+    pub(crate) fn new() -> ServerFixture {
         let folder = tempfile::Builder::new()
             .prefix("quorate-engines-")
             .tempdir_in("/tmp")
@@ -37,7 +37,7 @@ impl Bed {
             .push(DnType::CommonName, "test authority");
         let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
         fs::write(folder.path().join("ca.crt"), authority.pem()).unwrap();
-        Bed { folder, authority }
+        ServerFixture { folder, authority }
     }
 
     pub(crate) fn root(&self) -> &Path {

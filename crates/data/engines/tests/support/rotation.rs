@@ -2,14 +2,16 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_engines::{Checksums, Comparison, Rotation};
+use quorate_engines::{ChecksumComparison, ChecksumCursor, TableChecksums};
 
 pub(crate) fn in_an_hour() -> Instant {
     Instant::now() + Duration::from_secs(3_600)
 }
 
 /// Checksums all tables, in passes that each have time for only one checksum query.
-pub(crate) async fn rotation(take: impl AsyncFn(Option<Rotation>) -> Checksums) -> Vec<Checksums> {
+pub(crate) async fn rotation(
+    take: impl AsyncFn(Option<ChecksumCursor>) -> TableChecksums,
+) -> Vec<TableChecksums> {
     let mut runs = vec![take(None).await];
     while let Some(next) = runs.last().unwrap().next.clone() {
         assert!(runs.len() < 50, "the rotation does not end");
@@ -19,7 +21,7 @@ pub(crate) async fn rotation(take: impl AsyncFn(Option<Rotation>) -> Checksums) 
 }
 
 /// The names of the tables whose checksums differ. A name appears once for each comparison that reports it.
-pub(crate) fn different(comparisons: &[Comparison]) -> Vec<&str> {
+pub(crate) fn different(comparisons: &[ChecksumComparison]) -> Vec<&str> {
     let names = comparisons.iter().flat_map(|one| &one.different);
     names.map(String::as_str).collect()
 }

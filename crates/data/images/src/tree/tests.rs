@@ -7,14 +7,21 @@ use tar::{Builder, Header};
 use super::*;
 
 /// A builder for a test container image layer.
-struct Layer(Builder<Vec<u8>>);
+struct TestLayerBuilder(Builder<Vec<u8>>);
 
-impl Layer {
-    fn new() -> Layer {
-        Layer(Builder::new(Vec::new()))
+impl TestLayerBuilder {
+    fn new() -> TestLayerBuilder {
+        TestLayerBuilder(Builder::new(Vec::new()))
     }
 
-    fn entry(mut self, path: &str, kind: EntryType, mode: u32, target: &str, bytes: &str) -> Layer {
+    fn entry(
+        mut self,
+        path: &str,
+        kind: EntryType,
+        mode: u32,
+        target: &str,
+        bytes: &str,
+    ) -> TestLayerBuilder {
         let mut header = Header::new_gnu();
         // Write the path's raw bytes: the tar library refuses paths with `..`.
         header.as_old_mut().name[..path.len()].copy_from_slice(path.as_bytes());
@@ -27,30 +34,30 @@ impl Layer {
         self
     }
 
-    fn file(self, path: &str, text: &str) -> Layer {
+    fn file(self, path: &str, text: &str) -> TestLayerBuilder {
         self.entry(path, EntryType::Regular, 0o644, "", text)
     }
 
-    fn folder(self, path: &str, mode: u32) -> Layer {
+    fn folder(self, path: &str, mode: u32) -> TestLayerBuilder {
         self.entry(path, EntryType::Directory, mode, "", "")
     }
 
-    fn link(self, path: &str, target: &str) -> Layer {
+    fn link(self, path: &str, target: &str) -> TestLayerBuilder {
         self.entry(path, EntryType::Symlink, 0o777, target, "")
     }
 
-    fn hard_link(self, path: &str, target: &str) -> Layer {
+    fn hard_link(self, path: &str, target: &str) -> TestLayerBuilder {
         self.entry(path, EntryType::Link, 0o644, target, "")
     }
 }
 
 /// Unpacks container image layers into a temporary folder. A sibling folder, `outside`, must stay untouched.
-fn apply(layers: Vec<Layer>) -> (tempfile::TempDir, PathBuf, Result<(), ImageError>) {
+fn apply(layers: Vec<TestLayerBuilder>) -> (tempfile::TempDir, PathBuf, Result<(), ImageError>) {
     let place = tempfile::tempdir().unwrap();
     fs::create_dir(place.path().join("outside")).unwrap();
     fs::write(place.path().join("outside/kept"), "kept").unwrap();
     let root = place.path().join("root");
-    let mut tree = Tree::make(&root).unwrap();
+    let mut tree = UnpackFolder::make(&root).unwrap();
     let mut applied = Ok(());
     for layer in layers {
         let bytes = layer.0.into_inner().unwrap();
@@ -69,14 +76,14 @@ fn apply(layers: Vec<Layer>) -> (tempfile::TempDir, PathBuf, Result<(), ImageErr
 #[test]
 fn a_layer_takes_away_and_replaces_what_others_made() {
     let (_place, root, applied) = apply(vec![
-        Layer::new()
+        TestLayerBuilder::new()
             .file("etc/a", "old")
             .file("etc/b", "old")
             .file("var/lib/x/deep", "old")
             .file("var/lib/y", "old")
             .link("run", "var")
             .folder("opt", 0o755),
-        Layer::new()
+        TestLayerBuilder::new()
             .file("etc/a", "new")
             .file("etc/.wh.b", "")
             .file("var/lib/x/fresh", "new")
@@ -100,7 +107,7 @@ fn a_layer_takes_away_and_replaces_what_others_made() {
 #[test]
 fn everybody_may_read_and_nobody_gets_another_ones_permissions() {
     let (_place, root, applied) = apply(vec![
-        Layer::new()
+        TestLayerBuilder::new()
             .folder("closed", 0o500)
             .file("closed/a", "")
             .entry("su", EntryType::Regular, 0o4755, "", "")
@@ -119,13 +126,13 @@ fn everybody_may_read_and_nobody_gets_another_ones_permissions() {
 #[test]
 fn links_are_followed_within_the_image() {
     let (_place, root, applied) = apply(vec![
-        Layer::new()
+        TestLayerBuilder::new()
             .folder("usr/lib", 0o755)
             .link("lib", "usr/lib")
             .link("var/run", "/run")
             .link("out", "../../outside")
             .file("usr/lib/old", ""),
-        Layer::new()
+        TestLayerBuilder::new()
             .file("lib/new", "new")
             .file("lib/.wh.old", "")
             .file("var/run/made", "")
@@ -144,29 +151,38 @@ fn links_are_followed_within_the_image() {
 
 #[test]
 fn nothing_is_written_or_removed_outside() {
-    let evil: [(&str, Layer); 7] = [
-        ("a path upwards", Layer::new().file("../outside/new", "")),
+    let evil: [(&str, TestLayerBuilder); 7] = [
+        (
+            "a path upwards",
+            TestLayerBuilder::new().file("../outside/new", ""),
+        ),
         (
             "a path upwards within",
-            Layer::new().file("a/../../outside/new", ""),
+            TestLayerBuilder::new().file("a/../../outside/new", ""),
         ),
         (
             "a hard link upwards",
-            Layer::new().hard_link("in", "../outside/kept"),
+            TestLayerBuilder::new().hard_link("in", "../outside/kept"),
         ),
         (
             "links in a circle",
-            Layer::new().link("a", "b").link("b", "a").file("a/new", ""),
+            TestLayerBuilder::new()
+                .link("a", "b")
+                .link("b", "a")
+                .file("a/new", ""),
         ),
         (
             "a file below a file",
-            Layer::new().file("a", "").file("a/new", ""),
+            TestLayerBuilder::new().file("a", "").file("a/new", ""),
         ),
         (
             "a whiteout of the folder above",
-            Layer::new().file(".wh...", ""),
+            TestLayerBuilder::new().file(".wh...", ""),
         ),
-        ("a whiteout of nothing", Layer::new().file(".wh.", "")),
+        (
+            "a whiteout of nothing",
+            TestLayerBuilder::new().file(".wh.", ""),
+        ),
     ];
     for (what, layer) in evil {
         let (_place, root, applied) = apply(vec![layer]);
@@ -180,13 +196,13 @@ fn nothing_is_written_or_removed_outside() {
 
 #[test]
 fn a_layer_that_is_cut_short_is_damaged() {
-    let whole = Layer::new()
+    let whole = TestLayerBuilder::new()
         .file("a", &"x".repeat(5_000))
         .0
         .into_inner()
         .unwrap();
     let place = tempfile::tempdir().unwrap();
-    let mut tree = Tree::make(&place.path().join("root")).unwrap();
+    let mut tree = UnpackFolder::make(&place.path().join("root")).unwrap();
     let cut = tree.apply(&whole[..3_000]);
     assert!(matches!(cut, Err(ImageError::Damaged(_))), "{cut:?}");
 }

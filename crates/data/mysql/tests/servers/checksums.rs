@@ -2,16 +2,16 @@
 
 use std::time::Instant;
 
-use quorate_engines::Comparison;
+use quorate_engines::ChecksumComparison;
 
-use crate::bed::Bed;
+use crate::bed::ServerFixture;
 use crate::rotation::{different, in_an_hour, rotation};
 use crate::support::{said, writer};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn mariadb_shows_a_changed_row_in_a_whole_run_and_in_one_turn_of_a_rotation() {
-    let bed = Bed::new();
+    let bed = ServerFixture::new();
     let (member, running) = writer(&bed).await;
     let sql = |sql: &str| said(&member.sql(&bed, "secret99", sql));
     sql("use shop; create table large (id varchar(20) primary key, n int);
@@ -21,10 +21,10 @@ async fn mariadb_shows_a_changed_row_in_a_whole_run_and_in_one_turn_of_a_rotatio
     let whole = running.checksums(None, in_an_hour()).await.unwrap();
     let runs = rotation(async |from| running.checksums(from, Instant::now()).await.unwrap()).await;
     let unchanged = running.compare(&whole).await.unwrap();
-    let expected = Comparison {
+    let expected = ChecksumComparison {
         equal: 3,
         is_complete: true,
-        ..Comparison::default()
+        ..ChecksumComparison::default()
     };
     assert_eq!(unchanged, expected);
 

@@ -6,15 +6,17 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use quorate_engines::ExitKind;
-use quorate_mysql::{MysqlRole, Source, follow, follow_state, keep_up, set_master_password};
+use quorate_mysql::{
+    MysqlRole, SourceSettings, follow, follow_state, run_migrations, set_master_password,
+};
 
-use crate::bed::{Bed, READY};
+use crate::bed::{READY, ServerFixture};
 use crate::support::{hash, member, said, writer};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn the_master_user_has_what_it_may_have_and_parameters_change() {
-    let bed = Bed::new();
+    let bed = ServerFixture::new();
     let (member, running) = writer(&bed).await;
     let sql = |sql: &str| member.sql(&bed, "secret99", sql);
     assert_eq!(said(&sql("select user()")), "app@127.0.0.1");
@@ -30,13 +32,13 @@ async fn the_master_user_has_what_it_may_have_and_parameters_change() {
         "16384\tutf8mb4"
     );
     said(&sql("revoke set user on *.* from app@'%'"));
-    keep_up(&running, "app").await.unwrap();
+    run_migrations(&running, "app").await.unwrap();
     let foreign = "create definer = other@localhost view shop.v as select 1 as n";
     assert!(!sql(foreign).status.success());
     // Simulate a server that an earlier release created, and one whose master user was dropped.
     said(&sql("alter table mysql.rds_configuration comment = ''"));
-    keep_up(&running, "nobody").await.unwrap();
-    keep_up(&running, "app").await.unwrap();
+    run_migrations(&running, "nobody").await.unwrap();
+    run_migrations(&running, "app").await.unwrap();
     said(&sql(foreign));
     set_master_password(&running, "app", &hash("other-secret"))
         .await
@@ -69,7 +71,7 @@ async fn the_master_user_has_what_it_may_have_and_parameters_change() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_role_that_frees_storage_does_not_outlive_a_restart() {
-    let bed = Bed::new();
+    let bed = ServerFixture::new();
     let (mut member, running) = writer(&bed).await;
     member.config.aurora = None;
     let has_role = || {
@@ -89,7 +91,7 @@ async fn the_role_that_frees_storage_does_not_outlive_a_restart() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn drivers_of_auroras_learn_who_writes() {
-    let bed = Bed::new();
+    let bed = ServerFixture::new();
     let (member, running) = writer(&bed).await;
     let sql = |sql: &str| said(&member.sql(&bed, "secret99", sql));
     // Query the cluster's topology as AWS's drivers do.
@@ -117,7 +119,7 @@ async fn drivers_of_auroras_learn_who_writes() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn a_table_of_mysql_8_keeps_its_collation() {
-    let bed = Bed::new();
+    let bed = ServerFixture::new();
     let (member, running) = writer(&bed).await;
     let sql = |sql: &str| said(&member.sql(&bed, "secret99", sql));
     sql(
@@ -136,7 +138,7 @@ async fn a_table_of_mysql_8_keeps_its_collation() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn a_copy_of_a_killed_writers_files_follows_it_where_they_end() {
-    let bed = Bed::new();
+    let bed = ServerFixture::new();
     let (first, running) = writer(&bed).await;
     running.process().kill().await;
     let reader = member(&bed, "reader", MysqlRole::Reader);
@@ -160,7 +162,9 @@ async fn a_copy_of_a_killed_writers_files_follows_it_where_they_end() {
     assert_eq!(follow_state(&reading).await.unwrap(), None);
     for _ in 0..2 {
         let address = first.config.listen;
-        follow(&reading, &Source::new(address)).await.unwrap();
+        follow(&reading, &SourceSettings::new(address))
+            .await
+            .unwrap();
         let since = Instant::now();
         let rows = || {
             said(&reader.sql(

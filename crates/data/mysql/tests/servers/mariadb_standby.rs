@@ -7,13 +7,13 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use quorate_engines::EngineError;
 use quorate_mysql::{
-    MysqlRole, Pair, RunningMysql, Source, StandbyState, admit_standby, apply_rest, commit_once,
-    follow, go_on_alone, listen_to_standby, server_id, stand_alone, standby_state, standby_user,
-    wait_for_standby,
+    MysqlRole, RunningMysql, SemiSyncRole, SemiSyncStatus, SourceSettings, admit_standby,
+    apply_rest, commit_once, follow, go_on_alone, listen_to_standby, reset_replication, server_id,
+    standby_state, standby_user, wait_for_standby,
 };
 
-use crate::bed::{Bed, READY};
-use crate::support::{Member, member, said, writer};
+use crate::bed::{READY, ServerFixture};
+use crate::support::{TestServer, member, said, writer};
 
 const SUBJECT: &str = "/CN=rdsrepladmin";
 const COPY: &str = "db-ONE/us-east-1b-1/1";
@@ -24,20 +24,20 @@ const STANDBY: MysqlRole = MysqlRole::Writer {
     doublewrite: true,
     in_order: false,
     replicates: true,
-    pair: Pair::Answers,
+    pair: SemiSyncRole::Answers,
 };
 
 /// A test's MariaDB primary and its standby, in sync.
-struct Servers {
-    bed: Bed,
-    first: Member,
+struct SemiSyncPair {
+    bed: ServerFixture,
+    first: TestServer,
     writing: RunningMysql,
-    second: Member,
+    second: TestServer,
     following: RunningMysql,
 }
 
-async fn pair() -> Servers {
-    let bed = Bed::new();
+async fn pair() -> SemiSyncPair {
+    let bed = ServerFixture::new();
     let (mut first, running) = writer(&bed).await;
     running.process().kill().await;
     let mut second = member(&bed, "standby", STANDBY);
@@ -48,10 +48,13 @@ async fn pair() -> Servers {
     admit_standby(&writing, &standby_user(COPY), SUBJECT)
         .await
         .unwrap();
-    follow(&following, &Source::of_standby(first.config.listen, COPY))
-        .await
-        .unwrap();
-    let pair = Servers {
+    follow(
+        &following,
+        &SourceSettings::of_standby(first.config.listen, COPY),
+    )
+    .await
+    .unwrap();
+    let pair = SemiSyncPair {
         bed,
         first,
         writing,
@@ -62,7 +65,7 @@ async fn pair() -> Servers {
     pair
 }
 
-fn copy(from: &Member, to: &Member) {
+fn copy(from: &TestServer, to: &TestServer) {
     let copied = Command::new("cp")
         .arg("-a")
         .arg(from.paths.data())
@@ -71,7 +74,7 @@ fn copy(from: &Member, to: &Member) {
     assert!(copied.unwrap().success());
 }
 
-impl Servers {
+impl SemiSyncPair {
     async fn get_in_step(&self) {
         let before = standby_state(&self.writing).await.unwrap().answers;
         let since = Instant::now();
@@ -88,7 +91,7 @@ impl Servers {
     }
 
     /// Waits until a server's test table has these rows.
-    async fn has(&self, member: &Member, wanted: &str) {
+    async fn has(&self, member: &TestServer, wanted: &str) {
         let since = Instant::now();
         while self.rows(member) != wanted {
             let has = self.rows(member);
@@ -102,13 +105,13 @@ impl Servers {
         }
     }
 
-    fn rows(&self, of: &Member) -> String {
+    fn rows(&self, of: &TestServer) -> String {
         let rows = "select group_concat(n order by n) from shop.t";
         said(&of.sql(&self.bed, "secret99", rows))
     }
 }
 
-async fn until(server: &RunningMysql, is_so: impl Fn(StandbyState) -> bool) {
+async fn until(server: &RunningMysql, is_so: impl Fn(SemiSyncStatus) -> bool) {
     let since = Instant::now();
     loop {
         let state = standby_state(server).await.unwrap();
@@ -201,7 +204,7 @@ async fn a_standby_that_was_killed_still_has_what_it_answered_for() {
     let following = pair.second.start().await;
     follow(
         &following,
-        &Source::of_standby(pair.first.config.listen, COPY),
+        &SourceSettings::of_standby(pair.first.config.listen, COPY),
     )
     .await
     .unwrap();
@@ -216,8 +219,8 @@ async fn a_standby_that_was_killed_still_has_what_it_answered_for() {
     apply_rest(&promoted, SOON).await.unwrap();
     assert_eq!(pair.rows(&pair.second), "1,2,3,4");
     apply_rest(&promoted, SOON).await.unwrap();
-    stand_alone(&promoted).await.unwrap();
-    promoted.lead().await.unwrap();
+    reset_replication(&promoted).await.unwrap();
+    promoted.make_writable().await.unwrap();
     said(
         &pair
             .second
@@ -238,8 +241,8 @@ async fn what_a_dead_writer_alone_had_is_undone_when_it_follows() {
     pair.following.process().kill().await;
     let promoted = pair.second.start().await;
     apply_rest(&promoted, SOON).await.unwrap();
-    stand_alone(&promoted).await.unwrap();
-    promoted.lead().await.unwrap();
+    reset_replication(&promoted).await.unwrap();
+    promoted.make_writable().await.unwrap();
     let had = pair.rows(&pair.second);
     said(
         &pair
@@ -250,7 +253,7 @@ async fn what_a_dead_writer_alone_had_is_undone_when_it_follows() {
         doublewrite: true,
         in_order: false,
         replicates: true,
-        pair: Pair::Returns,
+        pair: SemiSyncRole::Returns,
     };
     pair.first.config.server_id = server_id("first, again");
     let back = pair.first.start().await;
@@ -258,8 +261,11 @@ async fn what_a_dead_writer_alone_had_is_undone_when_it_follows() {
     admit_standby(&promoted, &standby_user(copy), SUBJECT)
         .await
         .unwrap();
-    follow(&back, &Source::of_standby(pair.second.config.listen, copy))
-        .await
-        .unwrap();
+    follow(
+        &back,
+        &SourceSettings::of_standby(pair.second.config.listen, copy),
+    )
+    .await
+    .unwrap();
     pair.has(&pair.first, &format!("{had},7")).await;
 }

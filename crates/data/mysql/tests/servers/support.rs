@@ -3,20 +3,20 @@
 use std::net::SocketAddr;
 use std::process::{Command, Output};
 
-use quorate_engines::guard::GuardProgram;
-use quorate_engines::{EngineAccount, Limits};
+use quorate_engines::supervisor::SupervisorProgram;
+use quorate_engines::{CgroupLimits, EngineAccount};
 use quorate_mysql::{
-    AuroraFacts, Bootstrap, Flavour, MysqlConfig, MysqlHost, MysqlPaths, MysqlRole, MysqlServer,
-    Pair, PasswordHash, RunningMysql, bootstrap, find_mysql, install_in_place, password_hash,
-    server_id,
+    AuroraDriverInfo, BootstrapSettings, Flavour, MysqlConfig, MysqlEnvironment, MysqlPaths,
+    MysqlRole, MysqlServer, PasswordHash, RunningMysql, SemiSyncRole, bootstrap, find_mysql,
+    install_in_place, password_hash, server_id,
 };
 
-use crate::bed::{Bed, READY, free_port};
+use crate::bed::{READY, ServerFixture, free_port};
 
 const ADMIN: &str = "0123456789abcdef";
 
-pub(crate) struct Member {
-    pub(crate) host: MysqlHost,
+pub(crate) struct TestServer {
+    pub(crate) host: MysqlEnvironment,
     pub(crate) paths: MysqlPaths,
     pub(crate) config: MysqlConfig,
 }
@@ -25,13 +25,13 @@ fn harness() -> &'static str {
     env!("CARGO_BIN_EXE_quorate-mysql-harness")
 }
 
-pub(crate) fn member(bed: &Bed, name: &str, role: MysqlRole) -> Member {
-    let host = MysqlHost {
+pub(crate) fn member(bed: &ServerFixture, name: &str, role: MysqlRole) -> TestServer {
+    let host = MysqlEnvironment {
         install: find_mysql(Flavour::Mariadb, &[])
             .expect("these tests need MariaDB")
             .remove(0),
         account: EngineAccount::resolve(None).unwrap(),
-        guard: GuardProgram::new(harness(), ["guard".into()]),
+        guard: SupervisorProgram::new(harness(), ["guard".into()]),
         modules: bed.root().join("modules"),
     };
     let paths = MysqlPaths::new(&bed.root().join(name), &host.account).unwrap();
@@ -43,14 +43,14 @@ pub(crate) fn member(bed: &Bed, name: &str, role: MysqlRole) -> Member {
         ("innodb_buffer_pool_size", "33554432"),
         ("long_query_time", "2"),
     ];
-    Member {
+    TestServer {
         config: MysqlConfig {
             listen: SocketAddr::from(([127, 0, 0, 1], free_port())),
             server_id: server_id(name),
             parameters: parameters.map(|(n, v)| (n.to_owned(), v.to_owned())).into(),
             role,
             reads_only: false,
-            aurora: Some(AuroraFacts {
+            aurora: Some(AuroraDriverInfo {
                 instance: name.to_owned(),
                 version: String::from("10.11"),
                 members: format!("{name} abc,other def"),
@@ -62,9 +62,13 @@ pub(crate) fn member(bed: &Bed, name: &str, role: MysqlRole) -> Member {
     }
 }
 
-impl Member {
+impl TestServer {
     pub(crate) async fn start(&self) -> RunningMysql {
-        let server = MysqlServer::new(self.host.clone(), self.paths.clone(), Limits::default());
+        let server = MysqlServer::new(
+            self.host.clone(),
+            self.paths.clone(),
+            CgroupLimits::default(),
+        );
         let running = server.launch(self.config.clone(), ADMIN).await.unwrap();
         running.wait_ready(READY).await.unwrap();
         running
@@ -81,7 +85,7 @@ impl Member {
     }
 
     /// SQL as the master user, over TLS.
-    pub(crate) fn sql(&self, bed: &Bed, password: &str, sql: &str) -> Output {
+    pub(crate) fn sql(&self, bed: &ServerFixture, password: &str, sql: &str) -> Output {
         Command::new("mariadb")
             .args([
                 "--no-defaults",
@@ -113,7 +117,7 @@ pub(crate) fn hash(password: &str) -> PasswordHash {
 }
 
 /// Starts a writable MariaDB test server that has the master user and a table with one row.
-pub(crate) async fn writer(bed: &Bed) -> (Member, RunningMysql) {
+pub(crate) async fn writer(bed: &ServerFixture) -> (TestServer, RunningMysql) {
     let member = member(
         bed,
         "writer",
@@ -121,7 +125,7 @@ pub(crate) async fn writer(bed: &Bed) -> (Member, RunningMysql) {
             doublewrite: true,
             in_order: false,
             replicates: false,
-            pair: Pair::Apart,
+            pair: SemiSyncRole::Apart,
         },
     );
     let data = member.paths.data();
@@ -130,7 +134,7 @@ pub(crate) async fn writer(bed: &Bed) -> (Member, RunningMysql) {
         .await
         .unwrap();
     let running = member.start().await;
-    let want = Bootstrap {
+    let want = BootstrapSettings {
         master_user: String::from("app"),
         master_hash: hash("secret99"),
         follower_subject: String::from("/CN=rdsrepladmin"),

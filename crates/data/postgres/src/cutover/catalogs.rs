@@ -2,7 +2,7 @@
 
 use quorate_engines::EngineError;
 
-use super::session::Session;
+use super::session::CutoverSession;
 
 /// The catalogs that release 0.1.0 covered as a whole.
 #[rustfmt::skip]
@@ -57,7 +57,7 @@ const MORE_SHARED: &str = "
     UNION ALL SELECT concat('the label for ', provider, ' on ', type, ' ', identity), md5(label) FROM pg_shseclabel, pg_identify_object(classoid, objoid, 0)";
 
 /// The queries behind a baseline.
-pub(super) struct Coverage {
+pub(super) struct BaselineQueries {
     /// The catalogs whose whole rows count.
     pub(super) catalogs: Vec<String>,
     /// Queries the other definitions in a database, as catalog, object and definition.
@@ -66,9 +66,9 @@ pub(super) struct Coverage {
     pub(super) shared: String,
 }
 
-impl Coverage {
-    pub(super) async fn complete(admin: &Session) -> Result<Coverage, EngineError> {
-        Ok(Coverage {
+impl BaselineQueries {
+    pub(super) async fn complete(admin: &CutoverSession) -> Result<BaselineQueries, EngineError> {
+        Ok(BaselineQueries {
             catalogs: admin.texts(CATALOGS).await?,
             definitions: [DEFINITIONS, MORE_DEFINITIONS].concat(),
             shared: [SHARED, MORE_SHARED].concat(),
@@ -76,8 +76,8 @@ impl Coverage {
     }
 
     /// For a deployment that release 0.1.0 has begun.
-    pub(super) fn of_first_release() -> Coverage {
-        Coverage {
+    pub(super) fn of_first_release() -> BaselineQueries {
+        BaselineQueries {
             catalogs: Vec::from(FIRST_CATALOGS.map(String::from)),
             definitions: DEFINITIONS.to_owned(),
             shared: SHARED.to_owned(),

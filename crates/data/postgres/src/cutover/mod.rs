@@ -1,9 +1,9 @@
 //! PostgreSQL's part in blue/green deployments: one publication and one subscription for each database with tables.
 
-mod baseline;
 mod catalogs;
-mod obstacles;
 mod replication;
+mod replication_blockers;
+mod schema_baseline;
 mod server;
 mod session;
 mod tables;

@@ -3,14 +3,14 @@
 
 use std::time::Duration;
 
-use quorate_engines::{EngineError, Subscription};
+use quorate_engines::{EngineError, SubscriptionSettings};
 
-use super::baseline::BASELINE;
-use super::session::{RELATIONS, Session, databases, texts};
+use super::schema_baseline::BASELINE;
+use super::session::{CutoverSession, RELATIONS, databases, texts};
 use super::triggers;
 use crate::conninfo::quote;
 use crate::roles::{identifier, literal};
-use crate::{ADMIN_DATABASE, REPLICATION_ROLE, RunningPostgres, Upstream};
+use crate::{ADMIN_DATABASE, REPLICATION_ROLE, RunningPostgres, UpstreamSettings};
 
 /// The name of publications and subscriptions, and the prefix of slots.
 pub(super) const NAME: &str = "rds_blue_green";
@@ -24,7 +24,7 @@ fn own_subscription() -> String {
     )
 }
 
-async fn slot_name(session: &Session) -> Result<String, EngineError> {
+async fn slot_name(session: &CutoverSession) -> Result<String, EngineError> {
     Ok(session
         .texts(&format!("SELECT '{NAME}_' || md5(current_database())"))
         .await?
@@ -36,7 +36,7 @@ async fn slot_name(session: &Session) -> Result<String, EngineError> {
 pub(super) async fn publish(server: &RunningPostgres) -> Result<(), EngineError> {
     unlink(server).await?;
     for database in databases(server).await? {
-        let session = Session::open(server, &database).await?;
+        let session = CutoverSession::open(server, &database).await?;
         let tables = session
             .texts(&format!(
                 "SELECT 'ONLY ' || c.oid::regclass::text FROM {RELATIONS} AND relkind = 'r'"
@@ -74,9 +74,9 @@ pub(super) async fn publish(server: &RunningPostgres) -> Result<(), EngineError>
 
 pub(super) async fn subscribe(
     server: &RunningPostgres,
-    wanted: &Subscription<'_>,
+    wanted: &SubscriptionSettings<'_>,
 ) -> Result<Option<String>, EngineError> {
-    let upstream = Upstream {
+    let upstream = UpstreamSettings {
         host: wanted.source.ip().to_string(),
         port: wanted.source.port(),
         server_name: None,
@@ -94,7 +94,7 @@ pub(super) async fn subscribe(
             upstream.conninfo(),
             quote(&database)
         ));
-        let session = Session::open(server, &database).await?;
+        let session = CutoverSession::open(server, &database).await?;
         // If a blue/green deployment's green database still has the publication copied from blue, it has not subscribed yet.
         if !session
             .texts(&format!(
@@ -138,7 +138,7 @@ fn plain_input(subscription: &str) -> String {
 /// Before version 16, a logical replication worker runs users' constraints and index expressions as the subscription's owner. That owner
 /// must not be a superuser. Later workers act as each table's owner, and so need none of this, unless row security binds that owner.
 async fn demotion(
-    session: &Session,
+    session: &CutoverSession,
     subscription: &str,
 ) -> Result<(&'static str, String), EngineError> {
     let is_old = "SELECT '' WHERE current_setting('server_version_num')::int < 160000";
@@ -185,7 +185,7 @@ pub(super) async fn unlink(server: &RunningPostgres) -> Result<(), EngineError> 
     let slots = format!("pg_replication_slots WHERE starts_with(slot_name, '{NAME}')");
     let own = own_subscription();
     for database in databases(server).await? {
-        let session = Session::open(server, &database).await?;
+        let session = CutoverSession::open(server, &database).await?;
         if !session
             .texts(&format!("SELECT '' FROM {own}"))
             .await?
@@ -209,7 +209,7 @@ pub(super) async fn unlink(server: &RunningPostgres) -> Result<(), EngineError> 
             .run(&session.texts(&revocation).await?.concat())
             .await?;
     }
-    let admin = Session::open(server, ADMIN_DATABASE).await?;
+    let admin = CutoverSession::open(server, ADMIN_DATABASE).await?;
     admin.run(&format!("SELECT pg_terminate_backend(active_pid, 1000) FROM {slots}; SELECT pg_drop_replication_slot(slot_name) FROM {slots}")).await?;
     admin
         .run(&format!(

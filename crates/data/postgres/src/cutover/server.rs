@@ -2,17 +2,17 @@
 
 use async_trait::async_trait;
 use quorate_engines::{
-    Cutover, EngineError, PendingChecksum, Position, SequenceValue, Subscription, TableSpec,
-    WalPosition,
+    Cutover, CutoverLogPosition, EngineError, PendingChecksum, SequenceValue, SubscriptionSettings,
+    TableSpec, WalPosition,
 };
 
-use super::session::{DOING, Session, texts};
-use super::{baseline, obstacles, replication, tables};
+use super::session::{CutoverSession, DOING, texts};
+use super::{replication, replication_blockers, schema_baseline, tables};
 use crate::config::CLOSED;
 use crate::roles::{identifier, literal};
 use crate::{ADMIN_DATABASE, ADMIN_ROLE, REPLICATION_ROLE, RunningPostgres};
 
-fn parse(position: &Position) -> Result<WalPosition, EngineError> {
+fn parse(position: &CutoverLogPosition) -> Result<WalPosition, EngineError> {
     position.0.parse().map_err(|_| EngineError::Unexpected {
         doing: DOING.to_owned(),
         answer: position.0.clone(),
@@ -21,32 +21,38 @@ fn parse(position: &Position) -> Result<WalPosition, EngineError> {
 
 #[async_trait]
 impl Cutover for RunningPostgres {
-    async fn position(&self) -> Result<Position, EngineError> {
+    async fn position(&self) -> Result<CutoverLogPosition, EngineError> {
         let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END::text";
-        Ok(Position(texts(&*self.admin().await?, sql).await?.concat()))
+        Ok(CutoverLogPosition(
+            texts(&*self.admin().await?, sql).await?.concat(),
+        ))
     }
 
     async fn prepare_demotion(&self) -> Result<(), EngineError> {
         self.checkpoint().await
     }
 
-    fn excess(&self, position: &Position, other: &Position) -> Result<Option<String>, EngineError> {
+    fn excess(
+        &self,
+        position: &CutoverLogPosition,
+        other: &CutoverLogPosition,
+    ) -> Result<Option<String>, EngineError> {
         let bytes = parse(position)?.bytes_since(parse(other)?);
         Ok((bytes > 0).then(|| format!("{bytes} bytes of WAL")))
     }
 
     async fn obstacles(&self, master_user: &str) -> Result<Vec<String>, EngineError> {
-        obstacles::find(self, master_user).await
+        replication_blockers::find(self, master_user).await
     }
 
     async fn publish(&self, master_user: &str) -> Result<(), EngineError> {
         replication::publish(self).await?;
-        baseline::record_baseline(self, master_user).await
+        schema_baseline::record_baseline(self, master_user).await
     }
 
-    async fn barrier(&self) -> Result<Position, EngineError> {
-        let session = Session::open(self, ADMIN_DATABASE).await?;
-        Ok(Position(
+    async fn barrier(&self) -> Result<CutoverLogPosition, EngineError> {
+        let session = CutoverSession::open(self, ADMIN_DATABASE).await?;
+        Ok(CutoverLogPosition(
             session
                 .texts("SELECT pg_logical_emit_message(true, 'rds_blue_green', '')::text")
                 .await?
@@ -54,10 +60,10 @@ impl Cutover for RunningPostgres {
         ))
     }
 
-    async fn fork(&self) -> Result<Position, EngineError> {
+    async fn fork(&self) -> Result<CutoverLogPosition, EngineError> {
         let sql = "SELECT pg_read_file(format('pg_wal/%s.history', left(pg_walfile_name(pg_current_wal_lsn()), 8)), 0, 16777216, true)";
         let history = texts(&*self.admin().await?, sql).await?.concat();
-        Ok(Position(
+        Ok(CutoverLogPosition(
             history
                 .lines()
                 .rev()
@@ -69,12 +75,12 @@ impl Cutover for RunningPostgres {
 
     async fn subscribe(
         &self,
-        subscription: &Subscription<'_>,
+        subscription: &SubscriptionSettings<'_>,
     ) -> Result<Option<String>, EngineError> {
         replication::subscribe(self, subscription).await
     }
 
-    async fn has_applied(&self, barrier: &Position) -> Result<bool, EngineError> {
+    async fn has_applied(&self, barrier: &CutoverLogPosition) -> Result<bool, EngineError> {
         Ok(replication::lagging(self, &barrier.0).await?.is_empty())
     }
 
@@ -127,7 +133,10 @@ impl Cutover for RunningPostgres {
             identifier(user),
             literal(verifier)
         );
-        Session::open(self, ADMIN_DATABASE).await?.run(&sql).await
+        CutoverSession::open(self, ADMIN_DATABASE)
+            .await?
+            .run(&sql)
+            .await
     }
 
     async fn sequences(&self) -> Result<Vec<SequenceValue>, EngineError> {

@@ -5,7 +5,7 @@ use quorate_engines::EngineError;
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Row};
 
-use crate::admin::Commits;
+use crate::admin::CommitWaitMode;
 use crate::error::sql_error;
 use crate::{ADMIN_DATABASE, RunningPostgres};
 
@@ -19,18 +19,18 @@ const DATABASES_AT_ONCE: usize = 4;
 pub(super) const RELATIONS: &str = "pg_class c WHERE c.oid >= 16384 AND c.relpersistence <> 't' AND c.relnamespace::regnamespace::text <> 'information_schema'";
 
 /// An administrator's session whose commits wait for the standby.
-pub(super) struct Session(pub(super) Client);
+pub(super) struct CutoverSession(pub(super) Client);
 
-impl Session {
+impl CutoverSession {
     pub(super) async fn open(
         server: &RunningPostgres,
         database: &str,
-    ) -> Result<Session, EngineError> {
+    ) -> Result<CutoverSession, EngineError> {
         server
             .admin
-            .connect(database, Commits::Synchronous)
+            .connect(database, CommitWaitMode::Synchronous)
             .await
-            .map(Session)
+            .map(CutoverSession)
             .map_err(sql_error(DOING))
     }
 
@@ -80,7 +80,7 @@ pub(super) async fn query_each_database(
             .await?
             .into_iter()
             .map(|database| async move {
-                let session = Session::open(server, &database).await?;
+                let session = CutoverSession::open(server, &database).await?;
                 session
                     .run("SET jit = off; SET statement_timeout = 0")
                     .await?;

@@ -4,11 +4,11 @@ use futures_util::future::try_join_all;
 use quorate_engines::{EngineError, PendingChecksum, SequenceValue, TableKind, TableSpec};
 use tokio_postgres::error::SqlState;
 
-use super::session::{DOING, RELATIONS, Session, databases, query_each_database};
+use super::session::{CutoverSession, DOING, RELATIONS, databases, query_each_database};
 use crate::RunningPostgres;
-use crate::checksums::SESSION;
 use crate::error::sql_error;
 use crate::roles::literal;
+use crate::table_checksums::SESSION;
 
 fn view_kind(is_populated: bool) -> TableKind {
     if is_populated {
@@ -28,7 +28,7 @@ pub(super) async fn list(server: &RunningPostgres) -> Result<Vec<TableSpec>, Eng
     );
     let mut tables = Vec::new();
     for database in databases(server).await? {
-        let rows = Session::open(server, &database)
+        let rows = CutoverSession::open(server, &database)
             .await?
             .rows(&sql, &[])
             .await?;
@@ -53,7 +53,7 @@ pub(super) async fn hold_writes(
     server: &RunningPostgres,
     table: &TableSpec,
 ) -> Result<Option<Box<dyn Send>>, EngineError> {
-    let session = Session::open(server, &table.database).await?;
+    let session = CutoverSession::open(server, &table.database).await?;
     let lock = format!(
         "SET lock_timeout = 400; SET deadlock_timeout = 50; SET idle_in_transaction_session_timeout = 2000; BEGIN; LOCK ONLY {} IN SHARE MODE",
         table.name
@@ -77,7 +77,7 @@ pub(super) async fn snapshot(
     server: &RunningPostgres,
     table: &TableSpec,
 ) -> Result<PendingChecksum, EngineError> {
-    let session = Session::open(server, &table.database).await?;
+    let session = CutoverSession::open(server, &table.database).await?;
     let name = &table.name;
     let unpopulated = "SELECT FROM pg_class WHERE oid = $1::text::regclass AND NOT relispopulated";
     if table.kind.is_view() && !session.rows(unpopulated, &[name]).await?.is_empty() {
@@ -105,7 +105,7 @@ pub(super) async fn snapshot(
 /// Refreshes a materialized view under the default search path, which its functions may need. That is safe, since the query runs
 /// as the view's owner.
 pub(super) async fn refresh(server: &RunningPostgres, view: &TableSpec) -> Result<(), EngineError> {
-    let session = Session::open(server, &view.database).await?;
+    let session = CutoverSession::open(server, &view.database).await?;
     let data = if view.kind == TableKind::UnpopulatedView {
         "NO DATA"
     } else {
@@ -146,7 +146,7 @@ pub(super) async fn refreshed_views(
 pub(super) async fn sequences(server: &RunningPostgres) -> Result<Vec<SequenceValue>, EngineError> {
     let mut values = Vec::new();
     for database in &databases(server).await? {
-        let session = &Session::open(server, database).await?;
+        let session = &CutoverSession::open(server, database).await?;
         let read = |name: String| async move {
             let row = session
                 .0
@@ -175,7 +175,7 @@ pub(super) async fn set_sequences(
     sequences: &[SequenceValue],
 ) -> Result<(), EngineError> {
     for of_database in sequences.chunk_by(|a, b| a.database == b.database) {
-        let session = Session::open(server, &of_database[0].database).await?;
+        let session = CutoverSession::open(server, &of_database[0].database).await?;
         // Set the sequences in batches, because each `setval` takes a lock.
         for some in of_database.chunks(500) {
             session

@@ -7,12 +7,12 @@ use std::ops::{Range, RangeInclusive};
 use std::path::{Path, PathBuf};
 
 use quorate_engines::{
-    EngineError, MemberMarker, MemberPaths, MemberRole, TimelineId, WalPosition, durable,
+    EngineError, MemberMarker, MemberPaths, MemberRole, TimelineId, WalPosition, durable_files,
 };
 
-use super::holds::LOG_HOLD;
-use super::record::SnapshotFile;
-use crate::timelines::{Ancestry, history_file};
+use super::record::DecodingSnapshotFile;
+use super::retention_slots::LOG_HOLD;
+use crate::timelines::{TimelineHistory, history_file};
 
 /// The default WAL segment size of `initdb`.
 const SEGMENT_BYTES: u64 = 16 << 20;
@@ -32,7 +32,7 @@ pub(super) fn slot_folder(paths: &MemberPaths, name: &str) -> PathBuf {
 pub(super) fn first_snapshot(
     paths: &MemberPaths,
     within: &RangeInclusive<WalPosition>,
-) -> Result<Option<SnapshotFile>, EngineError> {
+) -> Result<Option<DecodingSnapshotFile>, EngineError> {
     let folder = snapshots(paths);
     let placed = |name: String| Some((snapshot_position(&name)?, name));
     let all = names_in(&folder)?.into_iter().filter_map(placed);
@@ -41,7 +41,7 @@ pub(super) fn first_snapshot(
     };
     let bytes = fs::read(folder.join(&name)).map_err(EngineError::io(format!("read {name}")))?;
     let hex = hex::encode(bytes);
-    Ok(Some(SnapshotFile { name, hex }))
+    Ok(Some(DecodingSnapshotFile { name, hex }))
 }
 
 /// Lists the logical rewrite mapping files from this WAL position on. They record where catalog rewrites moved rows.
@@ -74,7 +74,10 @@ pub(super) fn segment_start(position: WalPosition) -> WalPosition {
 }
 
 /// Reads the history of the newest timeline in the WAL folder. The server is on that timeline, or is switching to it.
-fn newest_ancestry(folder: &Path, names: &BTreeSet<String>) -> Result<Ancestry, EngineError> {
+fn newest_ancestry(
+    folder: &Path,
+    names: &BTreeSet<String>,
+) -> Result<TimelineHistory, EngineError> {
     const DOING: &str = "read the history of the log";
     let timeline = |name: &String| u32::from_str_radix(name.strip_suffix(".history")?, 16).ok();
     let (newest, history) = match names.iter().filter_map(timeline).max().map(TimelineId) {
@@ -84,7 +87,7 @@ fn newest_ancestry(folder: &Path, names: &BTreeSet<String>) -> Result<Ancestry, 
         }
         None => (TimelineId(1), String::new()),
     };
-    Ancestry::parse(&history, newest).ok_or_else(|| EngineError::Unexpected {
+    TimelineHistory::parse(&history, newest).ok_or_else(|| EngineError::Unexpected {
         doing: DOING.to_owned(),
         answer: history,
     })
@@ -123,7 +126,7 @@ fn remove_slot(paths: &MemberPaths, name: &str) -> Result<(), EngineError> {
     let condemned = slot_folder(paths, &format!("{name}.tmp"));
     let removed = match fs::rename(slot_folder(paths, name), &condemned) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        renamed => renamed.and_then(|()| durable::remove_tree(&condemned)),
+        renamed => renamed.and_then(|()| durable_files::remove_tree(&condemned)),
     };
     removed.map_err(EngineError::io(format!("remove the slot {name}")))
 }

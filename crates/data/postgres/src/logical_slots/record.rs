@@ -4,9 +4,9 @@ use quorate_engines::{EngineError, WalPosition};
 use serde::{Deserialize, Serialize};
 use tokio_postgres::Client;
 
-use super::holds::Xid;
-use crate::probe::{ask, get};
+use super::retention_slots::Xid;
 use crate::roles::{literal, run};
+use crate::status_queries::{ask, get};
 
 /// The table that records the logical slots. Its suffix is the format version: a new format gets a new table.
 const TABLE: &str = "public.logical_slots_1";
@@ -24,12 +24,12 @@ pub(super) struct SlotRecord {
 pub(super) struct RecordedSlot {
     pub(super) name: String,
     /// The data for recreating the slot, or why it cannot survive a failover.
-    pub(super) copy: Result<SlotCopy, String>,
+    pub(super) copy: Result<SlotFailoverState, String>,
 }
 
 /// A slot's positions and files, from which another server can create it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct SlotCopy {
+pub(super) struct SlotFailoverState {
     /// The OID of the logical slot's database.
     pub(super) database: u32,
     pub(super) catalog_xmin: Xid,
@@ -39,20 +39,20 @@ pub(super) struct SlotCopy {
     pub(super) state: String,
     /// The slot's serialized decoding snapshot. Without it, decoding from `restart` would skip the transactions that were running
     /// there.
-    pub(super) snapshot: Option<SnapshotFile>,
+    pub(super) snapshot: Option<DecodingSnapshotFile>,
     /// The files in `pg_logical/mappings` that the logical slot needs. A standby writes them itself, from the WAL.
     pub(super) mappings: Vec<String>,
 }
 
 /// A file in `pg_logical/snapshots`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct SnapshotFile {
+pub(super) struct DecodingSnapshotFile {
     pub(super) name: String,
     pub(super) hex: String,
 }
 
 /// The saved state of those logical slots that can survive a failover.
-pub(super) fn copies(slots: &[RecordedSlot]) -> impl Iterator<Item = &SlotCopy> {
+pub(super) fn copies(slots: &[RecordedSlot]) -> impl Iterator<Item = &SlotFailoverState> {
     slots.iter().filter_map(|slot| slot.copy.as_ref().ok())
 }
 

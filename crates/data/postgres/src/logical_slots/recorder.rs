@@ -9,10 +9,10 @@ use quorate_engines::EngineError;
 use tokio_postgres::{Client, Row};
 
 use super::files::{first_snapshot, mappings_from};
-use super::holds::{LOG_HOLD, Xid, held_catalog, hold_catalog, hold_log, logs_logically};
-use super::record::{RecordedSlot, SlotCopy, SlotRecord, copies};
-use crate::probe::{ask, get, position};
-use crate::running::RunningPostgres;
+use super::record::{RecordedSlot, SlotFailoverState, SlotRecord, copies};
+use super::retention_slots::{LOG_HOLD, Xid, held_catalog, hold_catalog, hold_log, logs_logically};
+use crate::running_server::RunningPostgres;
+use crate::status_queries::{ask, get, position};
 
 /// Interval for recording the slots' progress. After a failover, consumers may receive this much of the changes again.
 const RECORD_EVERY: Duration = Duration::from_secs(2);
@@ -27,11 +27,11 @@ pub struct SlotRecorder {
     /// Whether the server runs with `wal_level = logical`; none until that is first checked.
     is_logical: Option<bool>,
     /// The state of the logical slots as last saved to their failover table; none while the table's content is unknown.
-    written: Option<Written>,
+    written: Option<LastSavedSlots>,
 }
 
 #[derive(Debug)]
-struct Written {
+struct LastSavedSlots {
     record: Option<SlotRecord>,
     compared_at: Instant,
 }
@@ -48,7 +48,7 @@ impl SlotRecorder {
     ///
     /// # Errors
     /// [`EngineError::Sql`], [`EngineError::Io`], [`EngineError::Unexpected`]. The last saved state stays valid.
-    pub async fn keep(
+    pub async fn save_if_needed(
         &mut self,
         server: &RunningPostgres,
         author: Option<&str>,
@@ -110,7 +110,7 @@ impl SlotRecorder {
             hold_catalog(admin, needed).await?;
         }
         let compared_at = Instant::now();
-        self.written = Some(Written {
+        self.written = Some(LastSavedSlots {
             record,
             compared_at,
         });
@@ -213,7 +213,7 @@ async fn list(admin: &Client) -> Result<Vec<RecordedSlot>, EngineError> {
 fn slot_of(row: &Row) -> Result<RecordedSlot, EngineError> {
     let is_lost: bool = get(row, 6)?;
     let copy = match (get(row, 2)?, position(row, 3)?, position(row, 4)?) {
-        (Some(catalog_xmin), Some(restart), Some(confirmed)) if !is_lost => Ok(SlotCopy {
+        (Some(catalog_xmin), Some(restart), Some(confirmed)) if !is_lost => Ok(SlotFailoverState {
             database: get(row, 1)?,
             catalog_xmin: Xid(catalog_xmin),
             restart,

@@ -5,18 +5,18 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use quorate_engines::{EngineAccount, EngineError, WalPosition, durable};
+use quorate_engines::{EngineAccount, EngineError, WalPosition, durable_files};
 use tokio::task::JoinSet;
 use tokio_postgres::Client;
 
 use super::files::{missing_segments, segment_start, slot_folder};
-use super::holds::{LOG_HOLD, hold_log, logs_logically};
 use super::record::SlotRecord;
-use crate::conninfo::Upstream;
+use super::retention_slots::{LOG_HOLD, hold_log, logs_logically};
+use crate::backup_stream::open_session;
+use crate::conninfo::UpstreamSettings;
 use crate::error::sql_error;
-use crate::probe::{get, position};
-use crate::running::RunningPostgres;
-use crate::stream::open_session;
+use crate::running_server::RunningPostgres;
+use crate::status_queries::{get, position};
 
 /// Minimum interval between the starts of two WAL fetches from the primary.
 const FETCH_EVERY: Duration = Duration::from_secs(5);
@@ -36,7 +36,7 @@ impl SlotRetention {
     ///
     /// # Errors
     /// [`EngineError::Sql`], [`EngineError::Io`], [`EngineError::Unexpected`], also those of a fetch that has ended.
-    pub async fn keep(&mut self, server: &RunningPostgres) -> Result<(), EngineError> {
+    pub async fn retain_wal(&mut self, server: &RunningPostgres) -> Result<(), EngineError> {
         let config = server.config().await;
         if !config.is_logical() && !slot_folder(server.paths(), LOG_HOLD).exists() {
             return Ok(());
@@ -83,7 +83,7 @@ async fn last_redo(admin: &Client) -> Result<Option<WalPosition>, EngineError> {
 
 /// Copies these WAL segments from the primary, which keeps them for its logical slots.
 async fn fetch(
-    upstream: Upstream,
+    upstream: UpstreamSettings,
     missing: Vec<String>,
     folder: PathBuf,
     account: EngineAccount,
@@ -101,7 +101,7 @@ async fn fetch(
         let file = folder.join(name);
         let account = account.clone();
         let written = tokio::task::spawn_blocking(move || {
-            durable::write_atomically(&file, &bytes, 0o600, &account)
+            durable_files::write_atomically(&file, &bytes, 0o600, &account)
         });
         written
             .await

@@ -2,16 +2,16 @@
 
 use std::io;
 
-use quorate_engines::{EngineError, durable};
+use quorate_engines::{EngineError, durable_files};
 use tokio_postgres::Client;
 
 use super::files::{mappings_from, missing_segments, slot_folder, snapshots};
-use super::holds::{CATALOG_HOLD, Xid, hold_catalog, hold_log, logs_logically};
-use super::record::{SlotCopy, SlotRecord};
+use super::record::{SlotFailoverState, SlotRecord};
+use super::retention_slots::{CATALOG_HOLD, Xid, hold_catalog, hold_log, logs_logically};
 use crate::error::sql_error;
-use crate::probe::{ask, drop_slot, get, position, server_state};
 use crate::roles::run;
-use crate::running::RunningPostgres;
+use crate::running_server::RunningPostgres;
+use crate::status_queries::{ask, drop_slot, get, position, server_state};
 
 /// The transfer of logical slots to a standby that is being promoted. Both of its steps are idempotent.
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub struct SlotTakeover {
 
 /// The outcome of a promotion for the former primary's logical slots.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum CarriedSlots {
+pub enum SlotTakeoverOutcome {
     /// All logical slots were recreated on the new primary, except these.
     AllBut(Vec<LostSlot>),
     /// The former primary may have had logical slots, but did not save their state.
@@ -63,7 +63,7 @@ impl SlotTakeover {
         self,
         server: &RunningPostgres,
         author: &str,
-    ) -> Result<CarriedSlots, EngineError> {
+    ) -> Result<SlotTakeoverOutcome, EngineError> {
         let admin = server.admin().await?;
         let record = match SlotRecord::read(&admin).await {
             // Give up if the logical slots' saved state is unparsable: a retry would fail too, and the instance must come up.
@@ -75,8 +75,8 @@ impl SlotTakeover {
         };
         let Some(record) = record.filter(|record| record.author == author) else {
             return Ok(match logs_logically(&admin).await? {
-                true => CarriedSlots::Unrecorded,
-                false => CarriedSlots::AllBut(Vec::new()),
+                true => SlotTakeoverOutcome::Unrecorded,
+                false => SlotTakeoverOutcome::AllBut(Vec::new()),
             });
         };
         let mut lost = Vec::new();
@@ -97,7 +97,7 @@ impl SlotTakeover {
                 why,
             });
         }
-        Ok(CarriedSlots::AllBut(lost))
+        Ok(SlotTakeoverOutcome::AllBut(lost))
     }
 }
 
@@ -136,7 +136,7 @@ async fn restore(
     server: &RunningPostgres,
     admin: &Client,
     name: &str,
-    copy: &SlotCopy,
+    copy: &SlotFailoverState,
 ) -> Result<Option<&'static str>, EngineError> {
     const DATABASE: &str = "SELECT FROM pg_database WHERE oid = $1 AND datconnlimit <> -2";
     let paths = server.paths();
@@ -167,7 +167,9 @@ async fn restore(
         let file = snapshots(paths).join(&snapshot.name);
         hex::decode(&snapshot.hex)
             .map_err(io::Error::other)
-            .and_then(|bytes| durable::write_atomically(&file, &bytes, 0o600, &server.account))
+            .and_then(|bytes| {
+                durable_files::write_atomically(&file, &bytes, 0o600, &server.account)
+            })
             .map_err(EngineError::io("write the slot's snapshot"))?;
     }
     let command = format!(

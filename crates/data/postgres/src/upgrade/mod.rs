@@ -5,9 +5,9 @@
 //!
 //! Invariant: the earlier data stays as it is, and the earlier version can start on it again at any time.
 
-mod census;
+mod failure_reason;
+mod object_inventory;
 mod old_programs;
-mod reason;
 mod roles;
 mod subscriptions;
 mod tool;

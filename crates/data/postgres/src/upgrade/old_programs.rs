@@ -13,7 +13,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_engines::{EngineAccount, EngineError, MountView, durable};
+use quorate_engines::{EngineAccount, EngineError, MountView, durable_files};
 
 use crate::discover::PostgresInstall;
 
@@ -23,12 +23,12 @@ const PROGRAMS: [&str; 3] = ["postgres", "pg_controldata", "pg_resetwal"];
 const LIBRARIES: [&str; 5] = ["/usr/local/lib", "/usr/lib", "/usr/lib64", "/lib", "/lib64"];
 
 /// The folder in which `pg_upgrade` finds the old version's executables, and the mounts that it needs to run them.
-pub(super) struct OldPrograms {
+pub(super) struct OldVersionBinaries {
     pub(super) bin: PathBuf,
     pub(super) view: MountView,
 }
 
-impl OldPrograms {
+impl OldVersionBinaries {
     /// Makes the programs of `old` runnable beside those of `new`, with wrapper scripts in the folder `place` if needed. `visible`
     /// are the host folders that both see.
     pub(super) fn provide(
@@ -37,11 +37,11 @@ impl OldPrograms {
         place: &Path,
         account: &EngineAccount,
         visible: &[&Path],
-    ) -> Result<OldPrograms, EngineError> {
+    ) -> Result<OldVersionBinaries, EngineError> {
         let earlier = place.join("earlier");
         let view = new.view(visible).with(old.view(&[]), &earlier);
         if old.place() == new.place() {
-            return Ok(OldPrograms {
+            return Ok(OldVersionBinaries {
                 bin: old.bin().to_path_buf(),
                 view,
             });
@@ -52,7 +52,7 @@ impl OldPrograms {
             account.make_private_dir(folder)?;
         }
         let failed = || EngineError::io(format!("put programs into {}", bin.display()));
-        let loader = Loader::of(old, &earlier).map_err(failed())?;
+        let loader = DynamicLoader::of(old, &earlier).map_err(failed())?;
         for name in PROGRAMS {
             let script = loader.script(&within(&earlier, &old.program(name)));
             write_program(&bin.join(name), script.as_bytes(), account).map_err(failed())?;
@@ -66,18 +66,18 @@ impl OldPrograms {
         write_program(&own.join("postgres"), server.as_bytes(), account).map_err(failed())?;
         let control = loader.script(&own.join("pg_ctl"));
         write_program(&bin.join("pg_ctl"), control.as_bytes(), account).map_err(failed())?;
-        Ok(OldPrograms { bin, view })
+        Ok(OldVersionBinaries { bin, view })
     }
 }
 
 /// The dynamic loader and libraries with which the old version's programs run outside their root file system.
-struct Loader {
+struct DynamicLoader {
     program: PathBuf,
     libraries: String,
 }
 
-impl Loader {
-    fn of(old: &PostgresInstall, earlier: &Path) -> io::Result<Loader> {
+impl DynamicLoader {
+    fn of(old: &PostgresInstall, earlier: &Path) -> io::Result<DynamicLoader> {
         let place = old.place();
         let server = place.read(&old.program("postgres"))?;
         let named = interpreter(&server)
@@ -102,7 +102,7 @@ impl Loader {
                 libraries.push(folder);
             }
         }
-        Ok(Loader {
+        Ok(DynamicLoader {
             program,
             libraries: libraries.join(":"),
         })
@@ -128,7 +128,7 @@ fn quoted(text: &str) -> String {
 }
 
 fn write_program(path: &Path, bytes: &[u8], account: &EngineAccount) -> io::Result<()> {
-    durable::write_atomically(path, bytes, 0o500, account)
+    durable_files::write_atomically(path, bytes, 0o500, account)
 }
 
 /// Reads a program's dynamic loader from its `PT_INTERP` segment. Only 64-bit little-endian ELF is supported.
@@ -174,7 +174,7 @@ mod tests {
     fn a_program_is_started_with_the_libraries_of_its_own_root() {
         let found = find_postgres(&[]).expect("PostgreSQL must be installed to run these tests");
         // With `/` as the old version's root file system, the wrapper script runs without any mount.
-        let loader = Loader::of(&found[0], Path::new("/")).unwrap();
+        let loader = DynamicLoader::of(&found[0], Path::new("/")).unwrap();
         let folder = tempfile::tempdir().unwrap();
         let script = folder.path().join("it's postgres");
         let account = EngineAccount::resolve(None).unwrap();

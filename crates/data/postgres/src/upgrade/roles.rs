@@ -4,11 +4,11 @@ use quorate_engines::EngineError;
 use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
 
-use crate::admin::Commits;
+use crate::admin::CommitWaitMode;
 use crate::discover::EngineVersion;
 use crate::error::sql_error;
 use crate::roles::{grant_predefined, literal, run};
-use crate::running::RunningPostgres;
+use crate::running_server::RunningPostgres;
 use crate::{ADMIN_DATABASE, REPLICATION_ROLE, locales};
 
 /// SQL that refreshes collation versions, to prevent a warning on each connection. Our bundled locales sort alike under every C
@@ -104,7 +104,7 @@ pub async fn analyze(server: &RunningPostgres) -> Result<(), EngineError> {
     let databases = server.admin().await?.query(DATABASES, &[]).await;
     for row in databases.map_err(sql_error("ask for the databases"))? {
         let name: String = row.get(0);
-        let client = server.admin.connect(&name, Commits::Local).await;
+        let client = server.admin.connect(&name, CommitWaitMode::Local).await;
         let client = client.map_err(sql_error(format!("connect to {name}")))?;
         run(&client, "gather statistics", "SET statement_timeout = 0").await?;
         let tables = client.query(TABLES, &[]).await;

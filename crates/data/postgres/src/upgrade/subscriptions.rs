@@ -3,10 +3,10 @@
 
 use quorate_engines::EngineError;
 
-use crate::admin::Commits;
+use crate::admin::CommitWaitMode;
 use crate::error::sql_error;
 use crate::roles::run;
-use crate::running::RunningPostgres;
+use crate::running_server::RunningPostgres;
 
 const DOING: &str = "carry the subscriptions over";
 /// The first version whose subscriptions `pg_upgrade` keeps whole.
@@ -37,7 +37,10 @@ impl Subscriptions {
         let databases = server.admin().await?.query(DATABASES, &[]).await;
         let mut states = Vec::new();
         for database in databases.map_err(sql_error(DOING))? {
-            let client = server.admin.connect(database.get(0), Commits::Local).await;
+            let client = server
+                .admin
+                .connect(database.get(0), CommitWaitMode::Local)
+                .await;
             let rows = client.map_err(sql_error(DOING))?.query(STATES, &[]).await;
             for row in rows.map_err(sql_error(DOING))? {
                 if row.get(2) {
@@ -57,7 +60,7 @@ impl Subscriptions {
     /// Gives the upgraded copy that state. Its server must run no subscription.
     pub(super) async fn restore(&self, server: &RunningPostgres) -> Result<(), EngineError> {
         for (database, sql) in &self.0 {
-            let client = server.admin.connect(database, Commits::Local).await;
+            let client = server.admin.connect(database, CommitWaitMode::Local).await;
             run(&client.map_err(sql_error(DOING))?, DOING, sql).await?;
         }
         Ok(())

@@ -5,21 +5,23 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_engines::guard::{GuardExit, GuardedCommand};
-use quorate_engines::logins::TokenLogins;
-use quorate_engines::{EngineError, Limits, LogTail, MemberPaths, NO_SPACE, StopMode, strays};
+use quorate_engines::logins::TokenLoginMode;
+use quorate_engines::supervisor::{SupervisedCommand, SupervisorExit};
+use quorate_engines::{
+    CgroupLimits, EngineError, LogTail, MemberPaths, NO_SPACE, StopMode, stray_processes,
+};
 
-use super::census::{confirm_census, take_census};
-use super::old_programs::OldPrograms;
-use super::reason;
+use super::failure_reason;
+use super::object_inventory::{confirm_census, take_census};
+use super::old_programs::OldVersionBinaries;
 use super::subscriptions::{KEPT_SINCE, Subscriptions};
-use crate::admin::Commits;
+use crate::admin::CommitWaitMode;
 use crate::config::{PRELOAD, PostgresConfig};
 use crate::error::sql_error;
-use crate::modules::Modules;
+use crate::preload_modules::PreloadModulePaths;
 use crate::roles::{identifier, run};
-use crate::running::RunningPostgres;
-use crate::server::{PostgresHost, PostgresServer};
+use crate::running_server::RunningPostgres;
+use crate::server::{PostgresEnvironment, PostgresServer};
 use crate::tools::PostgresTools;
 use crate::{ADMIN_ROLE, locales};
 
@@ -33,8 +35,8 @@ const LOGIN_TRIGGERS_SINCE: u32 = 17;
 /// The major version upgrade of one PostgreSQL server's data.
 #[derive(Debug, Clone)]
 pub struct PostgresUpgrade {
-    old: PostgresHost,
-    new: PostgresHost,
+    old: PostgresEnvironment,
+    new: PostgresEnvironment,
     paths: MemberPaths,
     place: MemberPaths,
     built_in: &'static str,
@@ -45,8 +47,8 @@ impl PostgresUpgrade {
     /// [`MemberPaths::prepare_upgrade`].
     #[must_use]
     pub fn new(
-        old: PostgresHost,
-        new: PostgresHost,
+        old: PostgresEnvironment,
+        new: PostgresEnvironment,
         paths: MemberPaths,
         place: MemberPaths,
     ) -> PostgresUpgrade {
@@ -90,9 +92,9 @@ impl PostgresUpgrade {
         running.stop(StopMode::Fast, PRIVATE_WAIT).await?;
         // Keep users' preload libraries for the upgrade, since some cannot be loaded later. Of our own code, only
         // `module/upgrade.c` is needed.
-        let modules = Modules {
+        let modules = PreloadModulePaths {
             commit_guard: None,
-            ..Modules::provide(&self.new, &self.place).await
+            ..PreloadModulePaths::provide(&self.new, &self.place).await
         };
         config.write(&self.place, &self.new.account, &modules, Some(false))
     }
@@ -116,7 +118,7 @@ impl PostgresUpgrade {
     ///
     /// # Errors
     /// [`EngineError::Tool`], [`EngineError::Differs`], [`EngineError::NoSpace`].
-    pub async fn bring_over(
+    pub async fn upgrade_data(
         &self,
         config: PostgresConfig,
         later: PostgresConfig,
@@ -125,7 +127,7 @@ impl PostgresUpgrade {
             listen: later.listen,
             upstream: None,
             synchronous_standby: None,
-            token_logins: TokenLogins::Off,
+            token_logins: TokenLoginMode::Off,
             ..config
         };
         let old = start_privately(&self.old, &self.paths, config.clone()).await?;
@@ -145,7 +147,12 @@ impl PostgresUpgrade {
         }
         let account = &self.old.account;
         self.paths.clear(account).await?;
-        config.write(&self.paths, account, &Modules::default(), Some(false))?;
+        config.write(
+            &self.paths,
+            account,
+            &PreloadModulePaths::default(),
+            Some(false),
+        )?;
         self.run(&self.paths, |old| self.pg_upgrade(old, &[]))
             .await?;
         let new = start_privately(&self.new, &self.place, later).await?;
@@ -211,7 +218,7 @@ impl PostgresUpgrade {
         let old = &self.old.install;
         let new = &self.new.install;
         let account = &self.new.account;
-        let mut programs = OldPrograms::provide(old, new, place.root(), account, &visible)?;
+        let mut programs = OldVersionBinaries::provide(old, new, place.root(), account, &visible)?;
         // Let the sandboxed tool signal the running server. PostgreSQL considers a server dead if it cannot signal it, and would
         // start a second one on its data.
         programs.view.signals_server = locked != paths;
@@ -227,10 +234,10 @@ impl PostgresUpgrade {
         };
         command.extend(["/usr/bin/env", TOOLS_SESSION].map(OsString::from));
         command.extend(tool(&programs.bin));
-        strays::wait_unlocked(locked.folder(), &locked.data()).await?;
+        stray_processes::wait_unlocked(locked.folder(), &locked.data()).await?;
         let log = place.root().join("log/pg_upgrade.log");
         let (output, tail) = LogTail::open(&log, account)?;
-        let guarded = GuardedCommand {
+        let guarded = SupervisedCommand {
             guard: &self.new.guard,
             account,
             command,
@@ -244,12 +251,12 @@ impl PostgresUpgrade {
         let guarded = guarded.spawn().await;
         let guarded = guarded.map_err(EngineError::io("start the guard of pg_upgrade"))?;
         match guarded.wait().await {
-            GuardExit::Ended(0) => Ok(()),
+            SupervisorExit::Ended(0) => Ok(()),
             exit => Err(self.failure(exit, &tail.read())),
         }
     }
 
-    fn failure(&self, exit: GuardExit, said: &str) -> EngineError {
+    fn failure(&self, exit: SupervisorExit, said: &str) -> EngineError {
         if said.contains(NO_SPACE) {
             return EngineError::NoSpace {
                 data: self.place.data(),
@@ -267,7 +274,7 @@ impl PostgresUpgrade {
         EngineError::Tool {
             tool: "pg_upgrade",
             exit: exit.to_string(),
-            detail: reason::refusal(said, read),
+            detail: failure_reason::refusal(said, read),
         }
     }
 }
@@ -309,7 +316,7 @@ async fn add_to_catalog(
     if is_closed {
         run(&admin, "open a template", &allow(true)).await?;
     }
-    let client = server.admin.connect(database, Commits::Local).await;
+    let client = server.admin.connect(database, CommitWaitMode::Local).await;
     let client = client.map_err(sql_error(format!("connect to {database}")))?;
     run(&client, "add collations and functions", sql).await?;
     if is_closed {
@@ -319,11 +326,11 @@ async fn add_to_catalog(
 }
 
 async fn start_privately(
-    host: &PostgresHost,
+    host: &PostgresEnvironment,
     paths: &MemberPaths,
     config: PostgresConfig,
 ) -> Result<RunningPostgres, EngineError> {
-    let server = PostgresServer::new(host.clone(), paths.clone(), Limits::default());
+    let server = PostgresServer::new(host.clone(), paths.clone(), CgroupLimits::default());
     server
         .for_rehearsal()
         .start(config, None, PRIVATE_WAIT)

@@ -9,9 +9,9 @@ const DATABASE: u8 = 4;
 
 /// A synthetic WAL that begins at position 0, and the start of its last record.
 #[derive(Default)]
-struct Log(Vec<u8>, WalPosition);
+struct SyntheticWal(Vec<u8>, WalPosition);
 
-impl Log {
+impl SyntheticWal {
     fn begin_page(&mut self, continued: u32) {
         let at = self.0.len() as u64;
         if !at.is_multiple_of(PAGE_BYTES) {
@@ -59,36 +59,45 @@ impl Log {
         at
     }
 
-    fn survey(&self, second: u64) -> Survey {
+    fn survey(&self, second: u64) -> WalScanResult {
         let to = Some(UnixMillis(YEAR_2000_MS + second * 1_000));
         self.read(|wal, backup| wal.survey(backup, to))
     }
 
     fn last_seen(&self, snapshot: &str) -> (Option<WalPosition>, bool) {
-        let last = self.read(|wal, backup| wal.last_seen(backup, &Seen::parse(snapshot).unwrap()));
+        let last = self.read(|wal, backup| {
+            wal.last_visible_commit(backup, &MvccSnapshot::parse(snapshot).unwrap())
+        });
         (last.at, last.has_others)
     }
 
-    fn read<T>(&self, read: impl FnOnce(&mut Wal<'_>, Backup) -> io::Result<T>) -> T {
+    fn read<T>(
+        &self,
+        read: impl FnOnce(&mut WalReader<'_>, BackupStartPositions) -> io::Result<T>,
+    ) -> T {
         let folder = tempfile::tempdir().unwrap();
-        let ancestry = Ancestry::parse("", TimelineId(1)).unwrap();
-        let mut whole = Log(self.0.clone(), self.1);
+        let ancestry = TimelineHistory::parse("", TimelineId(1)).unwrap();
+        let mut whole = SyntheticWal(self.0.clone(), self.1);
         whole.pad(SEGMENT);
         for (number, bytes) in (0..).zip(whole.0.chunks(SEGMENT as usize)) {
             let name = ancestry.segment_file(number, SEGMENT);
             fs::write(folder.path().join(name), bytes).unwrap();
         }
-        let backup = Backup {
+        let backup = BackupStartPositions {
             start: WalPosition(40),
             consistent_at: WalPosition(0),
         };
-        read(&mut Wal::new(folder.path(), ancestry, SEGMENT), backup).unwrap()
+        read(
+            &mut WalReader::new(folder.path(), ancestry, SEGMENT),
+            backup,
+        )
+        .unwrap()
     }
 }
 
 #[test]
 fn a_snapshot_has_a_place_unless_it_sees_commits_in_another_order() {
-    let mut log = Log::default();
+    let mut log = SyntheticWal::default();
     let [_, twelve, _, thirteen] = [10, 12, 11, 13].map(|number| log.commit_of(number));
     assert_eq!(log.last_seen("11:13:11"), (Some(twelve), false));
     assert_eq!(log.last_seen("11:14:11"), (Some(thirteen), true));
@@ -99,7 +108,7 @@ fn a_snapshot_has_a_place_unless_it_sees_commits_in_another_order() {
 
 #[test]
 fn a_restore_ends_with_the_last_transaction_before_its_point_in_time() {
-    let mut log = Log::default();
+    let mut log = SyntheticWal::default();
     let backup_end = log.add((XLOG, BACKUP_END), &[0; 8]);
     log.add((XLOG, SWITCH), &[]);
     log.pad(SEGMENT);
@@ -121,7 +130,7 @@ fn a_restore_ends_with_the_last_transaction_before_its_point_in_time() {
 #[test]
 fn a_commit_is_read_wherever_a_page_ends_within_it() {
     for filler in 8_040..8_130 {
-        let mut log = Log::default();
+        let mut log = SyntheticWal::default();
         log.add((DATABASE, 0), &vec![7; filler]);
         let first = log.commit(10);
         log.commit(20);
@@ -131,7 +140,7 @@ fn a_commit_is_read_wherever_a_page_ends_within_it() {
 
 #[test]
 fn a_record_that_a_crash_cut_short_is_passed_over() {
-    let mut log = Log::default();
+    let mut log = SyntheticWal::default();
     log.add((DATABASE, 0), &vec![7; 20_000]);
     log.0.truncate(PAGE_BYTES as usize);
     let first = log.commit(10);
@@ -141,7 +150,7 @@ fn a_record_that_a_crash_cut_short_is_passed_over() {
 
 #[test]
 fn the_highest_limits_before_the_point_in_time_are_found() {
-    let mut log = Log::default();
+    let mut log = SyntheticWal::default();
     for (connections, second) in [(300_u32, 10), (100, 20), (900, 30)] {
         log.commit(second);
         let limits = [connections, 8, 25, 0, 64].map(u32::to_ne_bytes);
@@ -154,7 +163,7 @@ fn the_highest_limits_before_the_point_in_time_are_found() {
 
 #[test]
 fn a_promotion_must_fork_at_the_very_end_of_the_newest_timeline() {
-    let mut log = Log::default();
+    let mut log = SyntheticWal::default();
     let first = log.commit(10);
     log.add((DATABASE, 0), &vec![7; 50_000]);
     let last = log.commit(20);
@@ -177,11 +186,11 @@ fn a_promotion_must_fork_at_the_very_end_of_the_newest_timeline() {
 
 #[test]
 fn the_end_is_that_of_the_last_whole_record_that_follows_its_predecessor() {
-    let end = |log: &Log| {
+    let end = |log: &SyntheticWal| {
         log.read(|wal, backup| wal.end(backup.start))
             .map(|end| end.0)
     };
-    let mut log = Log::default();
+    let mut log = SyntheticWal::default();
     assert_eq!(end(&log), None);
     for bytes in [3_000; 40].into_iter().chain([90_000, 10]) {
         log.add((DATABASE, 0), &vec![7; bytes]);
@@ -190,7 +199,7 @@ fn the_end_is_that_of_the_last_whole_record_that_follows_its_predecessor() {
         assert_eq!(end(&log), Some(written + header));
     }
     let whole = end(&log);
-    let mut torn = Log(log.0.clone(), log.1);
+    let mut torn = SyntheticWal(log.0.clone(), log.1);
     torn.add((DATABASE, 0), &vec![7; 90_000]);
     torn.0.truncate(log.0.len() + 70_000);
     assert_eq!(end(&torn), whole);

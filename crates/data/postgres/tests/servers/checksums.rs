@@ -3,11 +3,11 @@
 use std::time::Instant;
 
 use crate::rotation::{different, in_an_hour, rotation};
-use crate::support::{Bed, stdout};
+use crate::support::{PostgresFixture, stdout};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn postgres_shows_a_changed_row_in_a_whole_run_and_in_one_turn_of_a_rotation() {
-    let bed = Bed::new();
+    let bed = PostgresFixture::new();
     let (member, running) = bed.primary("m1").await;
     let sql = |sql: &str| stdout(&member.psql(&bed.ca(), sql));
     sql(

@@ -9,7 +9,7 @@ use quorate_postgres::{RunningPostgres, sync_waiters};
 use tokio::task::JoinHandle;
 
 use crate::bed::READY;
-use crate::support::{Bed, Member, eventually, psql_command, stdout};
+use crate::support::{PostgresFixture, TestServer, eventually, psql_command, stdout};
 
 /// How long the test checks that a cancelled commit keeps waiting. Without our preloaded library it would return at once.
 const WATCHED: Duration = Duration::from_millis(400);
@@ -17,20 +17,20 @@ const WATCHED: Duration = Duration::from_millis(400);
 const BETRAYAL: &str = "synchronous replication";
 
 /// A primary whose commits wait for a standby.
-struct Pair {
-    bed: Bed,
-    first: Member,
+struct SyncStandbyPair {
+    bed: PostgresFixture,
+    first: TestServer,
     primary: RunningPostgres,
-    second: Member,
+    second: TestServer,
     _follower: RunningPostgres,
 }
 
-impl Pair {
-    async fn new(bed: Bed) -> Pair {
+impl SyncStandbyPair {
+    async fn new(bed: PostgresFixture) -> SyncStandbyPair {
         let (first, primary) = bed.primary("m1").await;
         let (second, follower) = bed.standby(&first, &primary, "m2").await;
         primary.establish_sync_standby("m2", READY).await.unwrap();
-        let pair = Pair {
+        let pair = SyncStandbyPair {
             bed,
             first,
             primary,
@@ -107,7 +107,7 @@ impl Pair {
     }
 }
 
-impl Drop for Pair {
+impl Drop for SyncStandbyPair {
     fn drop(&mut self) {
         self.second.signal_all(Signal::SIGCONT);
     }
@@ -120,7 +120,7 @@ fn heard(output: &Output) -> String {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn a_cancelled_commit_is_acknowledged_when_the_standby_has_it() {
-    let pair = Pair::new(Bed::new()).await;
+    let pair = SyncStandbyPair::new(PostgresFixture::new()).await;
     assert!(pair.primary.guards_commits());
 
     let plain = ["INSERT INTO t VALUES (1)", "SELECT 'the next statement'"];
@@ -156,7 +156,7 @@ async fn a_cancelled_commit_is_acknowledged_when_the_standby_has_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_not_in_a_commit_is_cancelled_and_terminated_as_ever() {
-    let pair = Pair::new(Bed::new()).await;
+    let pair = SyncStandbyPair::new(PostgresFixture::new()).await;
     let asleep = "INSERT INTO t VALUES (1); SELECT pg_sleep(60)";
     let session = pair.session(&[asleep]);
     kill(pair.sleeper().await, Signal::SIGINT).unwrap();
@@ -204,7 +204,7 @@ async fn what_is_not_in_a_commit_is_cancelled_and_terminated_as_ever() {
 async fn no_cancel_of_a_storm_meets_a_commit() {
     const INSERTS: &str = "SELECT format('INSERT INTO t VALUES (%s)', i) \
                            FROM generate_series(1, 1500) i \\gexec\n";
-    let pair = Pair::new(Bed::new()).await;
+    let pair = SyncStandbyPair::new(PostgresFixture::new()).await;
     let mut command = psql_command(pair.first.port, &pair.bed.ca());
     let script = pair.first.paths.root().join("storm.sql");
     std::fs::write(&script, INSERTS).unwrap();
@@ -231,9 +231,9 @@ async fn no_cancel_of_a_storm_meets_a_commit() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_cannot_build_the_module_serves_without_it() {
-    let mut bed = Bed::new();
+    let mut bed = PostgresFixture::new();
     bed.host.modules = bed.ca().join("not-a-folder");
-    let pair = Pair::new(bed).await;
+    let pair = SyncStandbyPair::new(bed).await;
     assert!(!pair.primary.guards_commits());
     pair.second.signal_all(Signal::SIGSTOP);
     let session = pair.session(&["INSERT INTO t VALUES (1)"]);

@@ -4,9 +4,11 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use quorate_postgres::{RunningPostgres, keep_up};
+use quorate_postgres::{RunningPostgres, run_migrations};
 
-use crate::support::{Bed, DATABASE, Member, PASSWORD, install, psql_command, stdout};
+use crate::support::{
+    DATABASE, PASSWORD, PostgresFixture, TestServer, install, psql_command, stdout,
+};
 
 /// Statements that RDS allows its master user, and PostgreSQL only superusers.
 const ALLOWED: [&str; 28] = [
@@ -93,7 +95,7 @@ const GRAB: &str = "
 ";
 
 /// Runs SQL as the administrator, over the server's Unix socket.
-fn as_administrator(member: &Member, database: &str, sql: &str) -> String {
+fn as_administrator(member: &TestServer, database: &str, sql: &str) -> String {
     let mut psql = Command::new(install().program("psql"));
     psql.args(["-XAtq", "-v", "ON_ERROR_STOP=1", "-U", "rdsadmin"])
         .args(["-d", database, "-c", sql])
@@ -102,7 +104,7 @@ fn as_administrator(member: &Member, database: &str, sql: &str) -> String {
     stdout(&psql.output().unwrap())
 }
 
-fn refused(member: &Member, ca: &Path, sql: &str) -> String {
+fn refused(member: &TestServer, ca: &Path, sql: &str) -> String {
     let output = member.psql(ca, sql);
     assert!(!output.status.success(), "{sql} was allowed");
     String::from_utf8_lossy(&output.stderr).into_owned()
@@ -111,7 +113,7 @@ fn refused(member: &Member, ca: &Path, sql: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn what_rds_lets_its_master_user_do_goes_through_and_no_more() {
-    let bed = Bed::new();
+    let bed = PostgresFixture::new();
     let (member, _running) = bed.primary("m1").await;
     let ca = bed.ca();
     for sql in ALLOWED {
@@ -154,7 +156,7 @@ async fn what_rds_lets_its_master_user_do_goes_through_and_no_more() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_function_of_a_users_runs_with_a_superusers_permissions() {
-    let bed = Bed::new();
+    let bed = PostgresFixture::new();
     let (member, running) = bed.primary("m1").await;
     let ca = bed.ca();
     stdout(&member.psql(&ca, GRAB));
@@ -180,7 +182,7 @@ async fn no_function_of_a_users_runs_with_a_superusers_permissions() {
     superuser("SELECT count(*) FROM pg_class WHERE relname = 'rows'::text");
     assert_eq!(superuser("SELECT current_user"), "rdsadmin");
     // The startup migration succeeds, whatever the database has in its search_path.
-    keep_up(&running, "SELECT 1").await.unwrap();
+    run_migrations(&running, "SELECT 1").await.unwrap();
 
     let all = "SELECT string_agg(DISTINCT who, ',') FROM grabbed";
     assert_eq!(stdout(&member.psql(&ca, all)), "app");
@@ -193,7 +195,7 @@ async fn no_function_of_a_users_runs_with_a_superusers_permissions() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs pg_partman, which `make check` installs"]
 async fn what_an_extension_brings_is_its_creators_and_lends_nobody_permissions() {
-    let bed = Bed::new();
+    let bed = PostgresFixture::new();
     let (member, _running) = bed.primary("m1").await;
     let ca = bed.ca();
     for sql in [
@@ -223,7 +225,7 @@ async fn what_an_extension_brings_is_its_creators_and_lends_nobody_permissions()
     assert_eq!(who, if inserted.status.success() { "app" } else { "" });
 }
 
-fn client(member: &Member, ca: &Path, program: &str, args: &[&str]) -> Output {
+fn client(member: &TestServer, ca: &Path, program: &str, args: &[&str]) -> Output {
     let tls = format!(
         "host=localhost hostaddr=127.0.0.1 port={} user=app sslmode=verify-full sslrootcert={}",
         member.port,
@@ -242,7 +244,7 @@ fn client(member: &Member, ca: &Path, program: &str, args: &[&str]) -> Output {
 }
 
 /// Creates in every database the objects that earlier Quorate releases created.
-async fn make_as_earlier(running: &RunningPostgres, member: &Member) {
+async fn make_as_earlier(running: &RunningPostgres, member: &TestServer) {
     let tools = fs::read_to_string("tests/fixtures/tools-of-earlier-databases.sql").unwrap();
     let admin = running.admin().await.unwrap();
     admin
@@ -262,11 +264,11 @@ async fn make_as_earlier(running: &RunningPostgres, member: &Member) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dumps_have_nothing_of_ours_and_go_back_in_one_transaction() {
-    let bed = Bed::new();
+    let bed = PostgresFixture::new();
     let (member, running) = bed.primary("m1").await;
     let ca = bed.ca();
     make_as_earlier(&running, &member).await;
-    keep_up(&running, "").await.unwrap();
+    run_migrations(&running, "").await.unwrap();
     let made = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (7);
         CREATE EXTENSION pg_stat_statements; CREATE EXTENSION postgres_fdw; CREATE EXTENSION amcheck;
         CREATE FUNCTION seen() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END';

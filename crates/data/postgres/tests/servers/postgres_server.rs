@@ -6,11 +6,11 @@ use quorate_engines::{EngineError, ExitKind, StopMode};
 use quorate_postgres::{bootstrap, describe_settings, pending_restart, server_state};
 
 use crate::bed::READY;
-use crate::support::{Bed, PASSWORD, processes_in, stdout};
+use crate::support::{PASSWORD, PostgresFixture, processes_in, stdout};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_master_user_comes_in_with_scram_over_tls_and_is_no_superuser() {
-    let bed = Bed::new();
+    let bed = PostgresFixture::new();
     let (member, running) = bed.primary("m1").await;
     // Bootstrapping again changes nothing and fails nowhere.
     bootstrap(&running, &bed.wanted()).await.unwrap();
@@ -72,7 +72,7 @@ async fn the_master_user_comes_in_with_scram_over_tls_and_is_no_superuser() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn a_server_reloads_stops_at_once_recovers_and_refuses_a_second_one() {
-    let bed = Bed::new();
+    let bed = PostgresFixture::new();
     let (member, running) = bed.primary("m1").await;
 
     let mut config = running.config().await;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_disposal::Disposal;
+use quorate_disposal::DisposalReason;
 use quorate_engines::{EngineError, ReplayWait, StopMode, TimelineId};
 use quorate_postgres::{
     CancelOutcome, FollowerLag, RewindOutcome, RunningPostgres, create_slot, drop_slot,
@@ -11,14 +11,14 @@ use quorate_postgres::{
 };
 
 use crate::bed::READY;
-use crate::support::{Bed, Member, psql, stdout};
+use crate::support::{PostgresFixture, TestServer, psql, stdout};
 
 const SHORT: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn commits_wait_for_the_standby_which_can_be_promoted_and_the_old_primary_rewound() {
-    let bed = Bed::new();
+    let bed = PostgresFixture::new();
     let ca = bed.ca();
     let (first, primary) = bed.primary("m1").await;
     let (second, follower) = bed.standby(&first, &primary, "m2").await;
@@ -62,9 +62,9 @@ async fn commits_wait_for_the_standby_which_can_be_promoted_and_the_old_primary_
 
 async fn a_commit_waits_while_the_standby_hangs(
     ca: &Path,
-    first: &Member,
+    first: &TestServer,
     primary: &RunningPostgres,
-    second: &Member,
+    second: &TestServer,
 ) {
     let admin = primary.admin().await.unwrap();
     // The standby hangs: a commit waits, and is not cancelled meanwhile.
@@ -98,8 +98,8 @@ async fn a_commit_waits_while_the_standby_hangs(
 
 async fn the_old_primary_rejoins(
     ca: &Path,
-    first: &Member,
-    second: &Member,
+    first: &TestServer,
+    second: &TestServer,
     follower: &RunningPostgres,
 ) {
     create_slot(&follower.admin().await.unwrap(), "m1")
@@ -108,7 +108,7 @@ async fn the_old_primary_rejoins(
     let config = first.following(second);
     let outcome = first
         .tools
-        .rewind(&first.upstream(second), &config, &Disposal::Scratch)
+        .rewind(&first.upstream(second), &config, &DisposalReason::Scratch)
         .await
         .unwrap();
     assert_eq!(outcome, RewindOutcome::Rewound);
@@ -127,7 +127,7 @@ async fn the_old_primary_rejoins(
     rejoined.stop(StopMode::Fast, READY).await.unwrap();
     let again = first
         .tools
-        .rewind(&first.upstream(second), &config, &Disposal::Scratch)
+        .rewind(&first.upstream(second), &config, &DisposalReason::Scratch)
         .await
         .unwrap();
     assert_eq!(again, RewindOutcome::NotNeeded);
@@ -149,7 +149,7 @@ async fn the_old_primary_rejoins(
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn a_barrier_that_fails_leaves_commits_as_they_were() {
-    let bed = Bed::new();
+    let bed = PostgresFixture::new();
     let (first, primary) = bed.primary("m1").await;
     stdout(&first.psql(&bed.ca(), "CREATE TABLE t (id int PRIMARY KEY)"));
     match primary.establish_sync_standby("nobody", SHORT).await {
@@ -179,7 +179,7 @@ async fn a_barrier_that_fails_leaves_commits_as_they_were() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_without_a_certificate_or_source_leaves_nothing_that_looks_whole() {
-    let bed = Bed::new();
+    let bed = PostgresFixture::new();
     let (first, primary) = bed.primary("m1").await;
     let second = bed.member("m2");
     let mut upstream = second.upstream(&first);
@@ -206,7 +206,7 @@ async fn a_copy_without_a_certificate_or_source_leaves_nothing_that_looks_whole(
         .rewind(
             &first.upstream(&second),
             &first.config(),
-            &Disposal::Scratch,
+            &DisposalReason::Scratch,
         )
         .await;
     assert!(matches!(rewind, Err(EngineError::Sql { .. })), "{rewind:?}");
@@ -228,7 +228,7 @@ async fn lag_when(follower: &RunningPostgres, fits: impl Fn(&FollowerLag) -> boo
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn a_lag_names_its_delay_and_leaves_out_the_idle_time_before_it() {
-    let bed = Bed::new();
+    let bed = PostgresFixture::new();
     let (first, primary) = bed.primary("m1").await;
     let (_second, follower) = bed.standby(&first, &primary, "m2").await;
     stdout(&first.psql(&bed.ca(), "CREATE TABLE t (id int)"));

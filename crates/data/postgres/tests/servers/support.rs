@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
-use quorate_engines::guard::GuardProgram;
-use quorate_engines::logins::TokenLogins;
-use quorate_engines::{EngineAccount, Limits, MemberPaths};
+use quorate_engines::logins::TokenLoginMode;
+use quorate_engines::supervisor::SupervisorProgram;
+use quorate_engines::{CgroupLimits, EngineAccount, MemberPaths};
 use quorate_postgres::{
-    Bootstrap, PostgresConfig, PostgresHost, PostgresInstall, PostgresServer, PostgresTools,
-    RunningPostgres, Upstream, bootstrap, create_slot, find_postgres,
+    BootstrapSettings, PostgresConfig, PostgresEnvironment, PostgresInstall, PostgresServer,
+    PostgresTools, RunningPostgres, UpstreamSettings, bootstrap, create_slot, find_postgres,
 };
 
 use crate::bed::{self, READY, free_port};
@@ -22,13 +22,13 @@ pub(crate) const VERIFIER: &str = "SCRAM-SHA-256$4096:MDEyMzQ1Njc4OWFiY2RlZg==$b
 pub(crate) const DATABASE: &str = "orders";
 
 /// The shared test fixture, with a PostgreSQL installation.
-pub(crate) struct Bed {
-    shared: bed::Bed,
-    pub(crate) host: PostgresHost,
+pub(crate) struct PostgresFixture {
+    shared: bed::ServerFixture,
+    pub(crate) host: PostgresEnvironment,
 }
 
 /// One server's folder and configuration in a test fixture.
-pub(crate) struct Member {
+pub(crate) struct TestServer {
     pub(crate) paths: MemberPaths,
     pub(crate) port: u16,
     pub(crate) server: PostgresServer,
@@ -47,14 +47,14 @@ pub(crate) fn install() -> PostgresInstall {
     }
 }
 
-impl Bed {
-    pub(crate) fn new() -> Bed {
-        let shared = bed::Bed::new();
-        Bed {
-            host: PostgresHost {
+impl PostgresFixture {
+    pub(crate) fn new() -> PostgresFixture {
+        let shared = bed::ServerFixture::new();
+        PostgresFixture {
+            host: PostgresEnvironment {
                 install: install(),
                 account: EngineAccount::resolve(None).unwrap(),
-                guard: GuardProgram::new(harness(), ["guard".into()]),
+                guard: SupervisorProgram::new(harness(), ["guard".into()]),
                 modules: shared.root().join("modules"),
             },
             shared,
@@ -70,7 +70,7 @@ impl Bed {
     }
 
     /// Creates a server's folder with certificates and no data.
-    pub(crate) fn member(&self, name: &str) -> Member {
+    pub(crate) fn member(&self, name: &str) -> TestServer {
         let account = &self.host.account;
         let paths = MemberPaths::new(&self.shared.root().join(name), account).unwrap();
         paths.prepare(account).unwrap();
@@ -80,9 +80,9 @@ impl Bed {
         paths
             .write_client_tls(account, &self.shared.certificate("rdsrepladmin"))
             .unwrap();
-        Member {
+        TestServer {
             port: free_port(),
-            server: PostgresServer::new(self.host.clone(), paths.clone(), Limits::default()),
+            server: PostgresServer::new(self.host.clone(), paths.clone(), CgroupLimits::default()),
             tools: PostgresTools::new(self.host.clone(), paths.clone()),
             paths,
             name: name.to_owned(),
@@ -90,7 +90,7 @@ impl Bed {
     }
 
     /// A running primary with the master user and its database.
-    pub(crate) async fn primary(&self, name: &str) -> (Member, RunningPostgres) {
+    pub(crate) async fn primary(&self, name: &str) -> (TestServer, RunningPostgres) {
         let member = self.member(name);
         member.tools.initdb().await.unwrap();
         let running = member
@@ -105,10 +105,10 @@ impl Bed {
     /// A running copy of `of` that follows it through a slot; replication is still asynchronous.
     pub(crate) async fn standby(
         &self,
-        of: &Member,
+        of: &TestServer,
         primary: &RunningPostgres,
         name: &str,
-    ) -> (Member, RunningPostgres) {
+    ) -> (TestServer, RunningPostgres) {
         let member = self.member(name);
         create_slot(&primary.admin().await.unwrap(), name)
             .await
@@ -126,8 +126,8 @@ impl Bed {
         (member, running)
     }
 
-    pub(crate) fn wanted(&self) -> Bootstrap {
-        Bootstrap {
+    pub(crate) fn wanted(&self) -> BootstrapSettings {
+        BootstrapSettings {
             version: self.host.install.version(),
             master_user: MASTER.to_owned(),
             master_verifier: VERIFIER.to_owned(),
@@ -137,13 +137,13 @@ impl Bed {
     }
 }
 
-impl Drop for Member {
+impl Drop for TestServer {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(self.paths.socket());
     }
 }
 
-impl Member {
+impl TestServer {
     pub(crate) fn config(&self) -> PostgresConfig {
         PostgresConfig {
             listen: ([127, 0, 0, 1], self.port).into(),
@@ -156,7 +156,7 @@ impl Member {
             .into(),
             tls: self.paths.server_tls(),
             force_ssl: true,
-            token_logins: TokenLogins::Off,
+            token_logins: TokenLoginMode::Off,
             upstream: None,
             synchronous_standby: None,
             full_page_writes: true,
@@ -173,8 +173,8 @@ impl Member {
     }
 
     /// The settings with which this server connects to `source` for replication.
-    pub(crate) fn upstream(&self, source: &Member) -> Upstream {
-        Upstream {
+    pub(crate) fn upstream(&self, source: &TestServer) -> UpstreamSettings {
+        UpstreamSettings {
             host: String::from("127.0.0.1"),
             port: source.port,
             server_name: Some(String::from("localhost")),
@@ -185,7 +185,7 @@ impl Member {
         }
     }
 
-    pub(crate) fn following(&self, source: &Member) -> PostgresConfig {
+    pub(crate) fn following(&self, source: &TestServer) -> PostgresConfig {
         PostgresConfig {
             upstream: Some(self.upstream(source)),
             ..self.config()

@@ -5,14 +5,14 @@ use ring::digest::{Context, SHA256, digest};
 
 /// Digests of what a login has shown of its account.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub(super) struct Account {
+pub(super) struct AccountFingerprint {
     password: Vec<u8>,
     grants: Vec<u8>,
 }
 
-impl Account {
+impl AccountFingerprint {
     /// `grants` are the packets of the response to `SHOW GRANTS`.
-    pub(super) fn new(password: &str, grants: &[BytesMut]) -> Account {
+    pub(super) fn new(password: &str, grants: &[BytesMut]) -> AccountFingerprint {
         let mut context = Context::new(&SHA256);
         for packet in grants {
             // MariaDB shows the password's hash, and a row begins with its length.
@@ -20,7 +20,7 @@ impl Account {
             let start = memchr::memmem::find(&packet[..end], b"GRANT ").unwrap_or(0);
             context.update(&packet[start..end]);
         }
-        Account {
+        AccountFingerprint {
             password: digest(&SHA256, password.as_bytes()).as_ref().to_vec(),
             grants: context.finish().as_ref().to_vec(),
         }
@@ -28,7 +28,7 @@ impl Account {
 
     /// Whether a client of this account may go on as `later`. With the same password it could log in as that anyway, and with the
     /// same grants it gains nothing.
-    pub(super) fn may_become(&self, later: &Account) -> bool {
+    pub(super) fn may_become(&self, later: &AccountFingerprint) -> bool {
         self.password == later.password || self.grants == later.grants
     }
 }
@@ -44,7 +44,7 @@ mod tests {
                 "{}GRANT SELECT ON {table} TO a IDENTIFIED BY '{password}'",
                 password.len()
             );
-            Account::new(password, &[row.as_str().into()])
+            AccountFingerprint::new(password, &[row.as_str().into()])
         };
         let own = account("old", "mine");
         assert!(

@@ -8,51 +8,54 @@ use bytes::BytesMut;
 use mysql_common::constants::StatusFlags;
 use tokio::time::timeout;
 
-use super::Connection;
+use super::MysqlConnection;
 use super::connection::SESSION_STATUS;
-use super::effects::Effects;
 use super::packet::{com, error_in, put, put_command, put_error, read};
-use super::response::{Next, Response};
-use super::statements::{Statement, Statements, parse_prepared};
-use crate::failure::{Failure, Result};
-use crate::fields::Fields;
-use crate::peer::{BACKLOG_BYTES, MESSAGE_BYTES_MAX, Peer};
-use crate::pool::{Lease, NO_REPORTS};
+use super::query_effects::MysqlQueryEffects;
+use super::response::{ExpectedPacket, ResponseTracker};
+use super::statements::{MysqlClientStatements, MysqlPreparedStatement, parse_prepared};
+use crate::buffered_connection::{BACKLOG_BYTES, BufferedConnection, MESSAGE_BYTES_MAX};
+use crate::field_cursor::FieldCursor;
+use crate::pool::{ConnectionLease, NO_REPORTS};
+use crate::session_error::{Result, SessionError};
 
-pub(super) struct Command {
+pub(super) struct ClientCommand {
     pub(super) code: u8,
     pub(super) argument: BytesMut,
     /// The prepared statement that the command names, if that exists.
-    pub(super) statement: Option<Arc<Statement>>,
-    pub(super) effects: Arc<Effects>,
+    pub(super) statement: Option<Arc<MysqlPreparedStatement>>,
+    pub(super) effects: Arc<MysqlQueryEffects>,
 }
 
-impl Command {
-    pub(super) fn parse(mut packet: BytesMut, statements: &Statements) -> Result<Command> {
-        let code = Fields(&packet).byte()?;
+impl ClientCommand {
+    pub(super) fn parse(
+        mut packet: BytesMut,
+        statements: &MysqlClientStatements,
+    ) -> Result<ClientCommand> {
+        let code = FieldCursor(&packet).byte()?;
         let mut argument = packet.split_off(1);
         let statement = match code {
             com::EXECUTE | com::LONG_DATA | com::RESET | com::FETCH => {
-                let id = statements.resolve(Fields(&argument).u32_le()?);
+                let id = statements.resolve(FieldCursor(&argument).u32_le()?);
                 argument[..4].copy_from_slice(&id.to_le_bytes());
                 statements.get(id)
             }
             _ => None,
         };
         let effects = match (code, &statement) {
-            (com::QUERY, _) => Arc::new(Effects::of(&argument)),
+            (com::QUERY, _) => Arc::new(MysqlQueryEffects::of(&argument)),
             (com::EXECUTE, Some(statement)) => statement.effects.clone(),
-            (com::INIT_DB, _) => Arc::new(Effects {
+            (com::INIT_DB, _) => Arc::new(MysqlQueryEffects {
                 changes_database: true,
-                ..Effects::default()
+                ..MysqlQueryEffects::default()
             }),
-            (com::SET_OPTION, _) => Arc::new(Effects {
+            (com::SET_OPTION, _) => Arc::new(MysqlQueryEffects {
                 pin: Some("mysql_set_server_option"),
-                ..Effects::default()
+                ..MysqlQueryEffects::default()
             }),
             _ => Arc::default(),
         };
-        Ok(Command {
+        Ok(ClientCommand {
             code,
             argument,
             statement,
@@ -61,8 +64,8 @@ impl Command {
     }
 
     /// A query that leaves no state.
-    pub(super) fn query(sql: &[u8]) -> Command {
-        Command {
+    pub(super) fn query(sql: &[u8]) -> ClientCommand {
+        ClientCommand {
             code: com::QUERY,
             argument: sql.into(),
             statement: None,
@@ -76,8 +79,8 @@ impl Command {
 }
 
 /// A borrowed server connection, and the client state that exists only on that connection.
-pub(super) struct Held {
-    pub(super) lease: Lease<Connection>,
+pub(super) struct BorrowedConnection {
+    pub(super) lease: ConnectionLease<MysqlConnection>,
     pub(super) pin: Option<&'static str>,
     pub(super) changed_variables: BTreeSet<String>,
     pub(super) has_changed_database: bool,
@@ -100,9 +103,12 @@ pub(super) struct Held {
     pub(super) busy_statements: BTreeSet<u32>,
 }
 
-impl Held {
-    pub(super) fn new(mut lease: Lease<Connection>, has_own_diagnostics: bool) -> Held {
-        Held {
+impl BorrowedConnection {
+    pub(super) fn new(
+        mut lease: ConnectionLease<MysqlConnection>,
+        has_own_diagnostics: bool,
+    ) -> BorrowedConnection {
+        BorrowedConnection {
             pin: (!lease.connection().has_reports).then_some(NO_REPORTS),
             lease,
             changed_variables: BTreeSet::new(),
@@ -137,24 +143,24 @@ impl Held {
     }
 
     /// The error to report if the server connection is lost between commands; none if the client had no state on it.
-    pub(super) fn loss(&mut self) -> Option<Failure> {
+    pub(super) fn loss(&mut self) -> Option<SessionError> {
         if self.in_transaction() {
-            return Some(Failure::RolledBack);
+            return Some(SessionError::RolledBack);
         }
         (self.is_busy()
             || self.pin.is_some()
             || self.has_changed_database
             || self.has_reported_state
             || !self.changed_variables.is_empty())
-        .then_some(Failure::StateLost)
+        .then_some(SessionError::StateLost)
     }
 
     /// Sends a command and relays its response.
     pub(super) async fn run(
         &mut self,
-        command: &Command,
-        client: &mut Peer,
-        statements: &mut Statements,
+        command: &ClientCommand,
+        client: &mut BufferedConnection,
+        statements: &mut MysqlClientStatements,
         idle_max: Duration,
     ) -> Result<()> {
         let connection = self.lease.connection();
@@ -171,7 +177,7 @@ impl Held {
         if let Some(statement) = &command.statement {
             match connection.id_of(statement).await {
                 Ok(id) => argument[..4].copy_from_slice(&id.to_le_bytes()),
-                Err(refusal @ Failure::Server { .. })
+                Err(refusal @ SessionError::Server { .. })
                     if command.code != com::LONG_DATA && !refusal.is_server_away() =>
                 {
                     put_error(client, &refusal);
@@ -203,7 +209,7 @@ impl Held {
         client.flush_within(idle_max).await
     }
 
-    fn note(&mut self, command: &Command, response: &Response) -> Result<()> {
+    fn note(&mut self, command: &ClientCommand, response: &ResponseTracker) -> Result<()> {
         let effects = &command.effects;
         self.may_have_package |= effects.may_call_package && self.lease.connection().is_mariadb;
         self.pin = self
@@ -235,7 +241,7 @@ impl Held {
         }
 
         if command.statement.is_some() {
-            let id = Fields(&command.argument).u32_le()?;
+            let id = FieldCursor(&command.argument).u32_le()?;
             let has_cursor = response.status.is_some_and(|status| {
                 status.contains(StatusFlags::SERVER_STATUS_CURSOR_EXISTS)
                     && !status.contains(StatusFlags::SERVER_STATUS_LAST_ROW_SENT)
@@ -251,31 +257,31 @@ impl Held {
 }
 
 async fn relay(
-    command: &Command,
-    connection: &mut Connection,
-    client: &mut Peer,
-    statements: &mut Statements,
+    command: &ClientCommand,
+    connection: &mut MysqlConnection,
+    client: &mut BufferedConnection,
+    statements: &mut MysqlClientStatements,
     idle_max: Duration,
-) -> Result<Response> {
+) -> Result<ResponseTracker> {
     let server = &mut connection.peer;
-    let mut response = Response::to(command.code);
+    let mut response = ResponseTracker::to(command.code);
     server.flush().await?;
-    while response.next != Next::Nothing {
+    while response.next != ExpectedPacket::Nothing {
         let mut packet = tokio::select! {
             biased;
             packet = read(server, MESSAGE_BYTES_MAX) => packet?,
             failure = client.closed() => return Err(failure),
         };
         error_in(&packet)
-            .filter(Failure::is_server_away)
+            .filter(SessionError::is_server_away)
             .map_or(Ok(()), Err)?;
-        let is_prepared = response.next == Next::Prepared;
+        let is_prepared = response.next == ExpectedPacket::Prepared;
         response.feed(&mut packet)?;
         if is_prepared && !response.has_failed {
             let (id, parameters) = parse_prepared(&packet)?;
-            let statement = Arc::new(Statement {
+            let statement = Arc::new(MysqlPreparedStatement {
                 sql: command.argument.to_vec(),
-                effects: Arc::new(Effects::of(&command.argument)),
+                effects: Arc::new(MysqlQueryEffects::of(&command.argument)),
                 parameters,
             });
             connection
@@ -287,10 +293,10 @@ async fn relay(
         if client.buffers.output.len() > BACKLOG_BYTES {
             client.flush_within(idle_max).await?;
         }
-        while response.next == Next::File && !packet.is_empty() {
+        while response.next == ExpectedPacket::File && !packet.is_empty() {
             packet = timeout(idle_max, read(client, MESSAGE_BYTES_MAX))
                 .await
-                .map_err(|_| Failure::IdleTimeout)??;
+                .map_err(|_| SessionError::IdleTimeout)??;
             put(server, &packet);
             server.flush().await?;
         }

@@ -7,19 +7,19 @@ use std::time::Instant;
 use bytes::BytesMut;
 use mysql_common::constants::{CapabilityFlags, StatusFlags};
 
-use super::account::Account;
+use super::account::AccountFingerprint;
 use super::login::{NATIVE, SHA2, UTF8MB4, flags_of, options, scramble};
 use super::packet::{EOF, NULL, OK, com, error_in, is_eof, put, put_command, put_error, read};
-use super::response::{Next, Response};
-use super::statements::Prepared;
-use super::variables::{CHARACTER_SET, Variables};
-use crate::admission::Welcome;
-use crate::failure::{Failure, Result};
-use crate::fields::{Fields, text};
-use crate::peer::{LOGIN_BYTES_MAX, MESSAGE_BYTES_MAX, Peer};
-use crate::pool::{Login, Pooled};
-use crate::registry::Client;
-use crate::shared::{Server, Shared};
+use super::response::{ExpectedPacket, ResponseTracker};
+use super::statements::ServerStatements;
+use super::variables::{CHARACTER_SET, SessionVariables};
+use crate::buffered_connection::{BufferedConnection, LOGIN_BYTES_MAX, MESSAGE_BYTES_MAX};
+use crate::client_registry::ConnectedClient;
+use crate::field_cursor::{FieldCursor, text};
+use crate::pool::{PoolKey, PooledConnection};
+use crate::proxy_state::{ProxyState, ServerConnection};
+use crate::server_login::LoginOutcome;
+use crate::session_error::{Result, SessionError};
 
 /// MySQL's status flags that describe the session, and not its last statement. 0x8000 is MariaDB's `ANSI_QUOTES`.
 pub(super) const SESSION_STATUS: StatusFlags = StatusFlags::SERVER_STATUS_IN_TRANS
@@ -52,20 +52,20 @@ const OF_LOGIN: [&str; 14] = [
 
 /// The part of a login's outcome that lasts for the client's session.
 #[derive(Clone)]
-pub(crate) struct Greeting {
+pub(crate) struct MysqlLoginState {
     pub(super) status: StatusFlags,
-    pub(super) variables: Variables,
+    pub(super) variables: SessionVariables,
     /// The SQL that restores the login's role. A procedure can change the role, and a connection reset does not undo that.
     pub(super) set_role: Vec<u8>,
-    pub(super) account: Account,
+    pub(super) account: AccountFingerprint,
 }
 
-pub(crate) struct Connection {
-    pub(super) peer: Peer,
+pub(crate) struct MysqlConnection {
+    pub(super) peer: BufferedConnection,
     pub(super) thread_id: u32,
     pub(super) is_mariadb: bool,
     pub(super) status: StatusFlags,
-    welcome: Arc<Welcome<Greeting>>,
+    welcome: Arc<LoginOutcome<MysqlLoginState>>,
     /// Whether the server has said that stored code has left state in the session.
     pub(super) has_session_state: bool,
     /// Whether the server reports such state.
@@ -77,12 +77,12 @@ pub(crate) struct Connection {
     pub(super) is_used: bool,
     /// The current database's name in UTF-8; empty if there is none.
     pub(super) database: Vec<u8>,
-    pub(super) prepared: Prepared,
+    pub(super) prepared: ServerStatements,
     has_multi_statements: bool,
     connections_max: usize,
 }
 
-impl Connection {
+impl MysqlConnection {
     /// Runs a command that the proxy itself issues. Returns the result's last row, or the first packet of the response to a
     /// PREPARE.
     pub(super) async fn call(&mut self, command: u8, argument: &[u8]) -> Result<BytesMut> {
@@ -94,7 +94,7 @@ impl Connection {
     pub(super) async fn response_to(&mut self, command: u8) -> Result<BytesMut> {
         let mut kept = BytesMut::new();
         let keep = |kind, packet: BytesMut| {
-            if matches!(kind, Next::Row | Next::Prepared) && !is_eof(&packet) {
+            if matches!(kind, ExpectedPacket::Row | ExpectedPacket::Prepared) && !is_eof(&packet) {
                 kept = packet;
             }
         };
@@ -114,10 +114,10 @@ impl Connection {
     async fn read_response(
         &mut self,
         command: u8,
-        mut take: impl FnMut(Next, BytesMut),
+        mut take: impl FnMut(ExpectedPacket, BytesMut),
     ) -> Result<()> {
-        let mut response = Response::to(command);
-        while response.next != Next::Nothing {
+        let mut response = ResponseTracker::to(command);
+        while response.next != ExpectedPacket::Nothing {
             let kind = response.next;
             let mut packet = read(&mut self.peer, MESSAGE_BYTES_MAX).await?;
             error_in(&packet).map_or(Ok(()), Err)?;
@@ -145,7 +145,7 @@ impl Connection {
                 format!("SELECT {} LIMIT 1", columns.join(",")).as_bytes(),
             )
             .await?;
-        let mut fields = Fields(&row);
+        let mut fields = FieldCursor(&row);
         let value = |_| match fields.0.first() {
             Some(&NULL) => fields.byte().map(|_| None),
             _ => fields.encoded_bytes().map(|value| Some(value.to_vec())),
@@ -172,7 +172,7 @@ impl Connection {
             .next()
             .flatten()
             .and_then(|it| text(&it).parse().ok())
-            .ok_or(Failure::Protocol("max_connections is no number"))?;
+            .ok_or(SessionError::Protocol("max_connections is no number"))?;
         self.scripts = vec![
             facts.next().flatten().unwrap_or_default(),
             init_query.to_vec(),
@@ -196,20 +196,20 @@ impl Connection {
         {
             Ok(_) => self.has_reports = true,
             // The server's node runs an earlier release, or has no plugin for this version.
-            Err(Failure::Server {
+            Err(SessionError::Server {
                 number: ER_UNKNOWN_SYSTEM_VARIABLE,
                 ..
             }) => {}
             Err(failure) => return Err(failure),
         }
-        self.welcome = Arc::new(Welcome {
+        self.welcome = Arc::new(LoginOutcome {
             began: self.welcome.began,
             account_digest: account.finish().as_ref().to_vec(),
-            greeting: Greeting {
+            greeting: MysqlLoginState {
                 status: self.status,
                 variables,
                 set_role,
-                account: Account::new(password, &grants),
+                account: AccountFingerprint::new(password, &grants),
             },
         });
         Ok(())
@@ -233,7 +233,7 @@ impl Connection {
     }
 }
 
-impl Pooled for Connection {
+impl PooledConnection for MysqlConnection {
     fn is_alive(&mut self) -> bool {
         self.peer.is_silent()
     }
@@ -243,18 +243,18 @@ impl Pooled for Connection {
     }
 }
 
-impl Drop for Connection {
+impl Drop for MysqlConnection {
     fn drop(&mut self) {
         // Sending QUIT is safe even during LOAD DATA LOCAL: the server rejects its sequence number, or finds the file truncated.
         self.peer.say_goodbye(&[1, 0, 0, 0, com::QUIT]);
     }
 }
 
-impl Server for Connection {
+impl ServerConnection for MysqlConnection {
     type Cache = ();
-    type Greeting = Greeting;
+    type Greeting = MysqlLoginState;
 
-    fn welcome(&self) -> &Arc<Welcome<Greeting>> {
+    fn welcome(&self) -> &Arc<LoginOutcome<MysqlLoginState>> {
         &self.welcome
     }
 
@@ -263,8 +263,8 @@ impl Server for Connection {
         Ok(false)
     }
 
-    fn plain_login(user: &str) -> Login {
-        Login {
+    fn plain_login(user: &str) -> PoolKey {
+        PoolKey {
             user: user.to_owned(),
             database: Vec::new(),
             options: options(CapabilityFlags::CLIENT_MULTI_RESULTS, UTF8MB4),
@@ -272,16 +272,16 @@ impl Server for Connection {
     }
 
     async fn connect(
-        shared: &Shared<Self>,
+        shared: &ProxyState<Self>,
         address: SocketAddr,
-        login: &Login,
+        login: &PoolKey,
         password: &str,
     ) -> Result<Self> {
         let began = Instant::now();
-        let mut peer = Peer::connect(address).await?;
+        let mut peer = BufferedConnection::connect(address).await?;
         let greeting = read(&mut peer, LOGIN_BYTES_MAX).await?;
         error_in(&greeting).map_or(Ok(()), Err)?;
-        let mut fields = Fields(&greeting);
+        let mut fields = FieldCursor(&greeting);
         let _protocol = fields.byte()?;
         let version = text(fields.string()?);
         let thread_id = fields.u32_le()?;
@@ -311,19 +311,19 @@ impl Server for Connection {
             .concat(),
         );
         authenticate(&mut peer, password).await?;
-        let mut connection = Connection {
+        let mut connection = MysqlConnection {
             peer,
             thread_id,
             is_mariadb: version.contains("MariaDB"),
             status: StatusFlags::empty(),
-            welcome: Arc::new(Welcome {
+            welcome: Arc::new(LoginOutcome {
                 began,
                 account_digest: Vec::new(),
-                greeting: Greeting {
+                greeting: MysqlLoginState {
                     status: StatusFlags::empty(),
-                    variables: Variables::new(),
+                    variables: SessionVariables::new(),
                     set_role: Vec::new(),
-                    account: Account::default(),
+                    account: AccountFingerprint::default(),
                 },
             }),
             has_session_state: false,
@@ -331,7 +331,7 @@ impl Server for Connection {
             scripts: Vec::new(),
             is_used: false,
             database: Vec::new(),
-            prepared: Prepared::default(),
+            prepared: ServerStatements::default(),
             has_multi_statements: flags_of(&login.options)?
                 .contains(CapabilityFlags::CLIENT_MULTI_STATEMENTS),
             connections_max: 0,
@@ -342,20 +342,24 @@ impl Server for Connection {
         Ok(connection)
     }
 
-    async fn serve(shared: &Shared<Self>, client: &Client, peer: &mut Peer) -> Result<()> {
+    async fn serve(
+        shared: &ProxyState<Self>,
+        client: &ConnectedClient,
+        peer: &mut BufferedConnection,
+    ) -> Result<()> {
         tokio::select! {
             ended = super::serve::serve(shared, client, peer) => ended,
-            () = client.killed.notified() => Err(Failure::Killed),
+            () = client.killed.notified() => Err(SessionError::Killed),
         }
     }
 
-    fn report(peer: &mut Peer, failure: &Failure) {
+    fn report(peer: &mut BufferedConnection, failure: &SessionError) {
         put_error(peer, failure);
     }
 }
 
 /// Authenticates to a server. It may send the cleartext password, which is safe because the server's certificate was verified.
-async fn authenticate(peer: &mut Peer, password: &str) -> Result<()> {
+async fn authenticate(peer: &mut BufferedConnection, password: &str) -> Result<()> {
     let clear = [password.as_bytes(), b"\0"].concat();
     loop {
         match &*read(peer, LOGIN_BYTES_MAX).await? {
@@ -364,18 +368,23 @@ async fn authenticate(peer: &mut Peer, password: &str) -> Result<()> {
             [1, 3] => {}
             [1, 4] => put(peer, &clear),
             [EOF, switch @ ..] => {
-                let mut fields = Fields(switch);
+                let mut fields = FieldCursor(switch);
                 match fields.string()? {
                     plugin @ (NATIVE | SHA2) => {
                         put(peer, &scramble(plugin, fields.bytes(20)?, password))
                     }
                     b"sha256_password" | super::login::CLEAR => put(peer, &clear),
-                    _ => return Err(Failure::Unsupported("this user's authentication plugin")),
+                    _ => {
+                        return Err(SessionError::Unsupported(
+                            "this user's authentication plugin",
+                        ));
+                    }
                 }
             }
             other => {
-                return Err(error_in(other)
-                    .unwrap_or(Failure::Protocol("the server's response was not expected")));
+                return Err(error_in(other).unwrap_or(SessionError::Protocol(
+                    "the server's response was not expected",
+                )));
             }
         }
     }

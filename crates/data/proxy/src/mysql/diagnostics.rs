@@ -2,14 +2,14 @@
 
 use bytes::BytesMut;
 
-use super::command::Command;
+use super::command::ClientCommand;
 use super::packet::com;
-use crate::config::Protocol;
-use crate::failure::{Failure, Result};
-use crate::lexer::{END, Lexer, LoneCall};
+use crate::config::WireProtocol;
+use crate::lexer::{END, Lexer, SingleFunctionQuery};
+use crate::session_error::{Result, SessionError};
 
 #[derive(Default)]
-pub(super) struct Diagnostics {
+pub(super) struct StatementDiagnostics {
     /// The value of `ROW_COUNT()`.
     pub(super) row_count: i64,
     /// The packets of the response to `SHOW WARNINGS`; empty if there are no warnings.
@@ -17,36 +17,36 @@ pub(super) struct Diagnostics {
 }
 
 /// How a command that reads the diagnostics of an earlier connection is answered.
-pub(super) enum Answer<'a> {
+pub(super) enum DiagnosticsReply<'a> {
     /// The server is sent this query instead.
     Query(Vec<u8>),
     Packets(&'a [BytesMut]),
 }
 
-impl Diagnostics {
+impl StatementDiagnostics {
     /// None if any connection answers the command rightly.
-    pub(super) fn answer(&self, command: &Command) -> Result<Option<Answer<'_>>> {
+    pub(super) fn answer(&self, command: &ClientCommand) -> Result<Option<DiagnosticsReply<'_>>> {
         let sql: &[u8] = if command.code == com::QUERY {
             &command.argument
         } else {
             b""
         };
         if command.effects.reads_counts {
-            let call = LoneCall::of("row_count", sql, Protocol::Mysql).ok_or(
-                Failure::Unsupported("ROW_COUNT() or FOUND_ROWS() of an earlier transaction"),
+            let call = SingleFunctionQuery::of("row_count", sql, WireProtocol::Mysql).ok_or(
+                SessionError::Unsupported("ROW_COUNT() or FOUND_ROWS() of an earlier transaction"),
             )?;
-            return Ok(Some(Answer::Query(
+            return Ok(Some(DiagnosticsReply::Query(
                 call.replaced(&format!("CAST({} AS SIGNED)", self.row_count)),
             )));
         }
         if !command.effects.reads_warnings || self.warnings.is_empty() {
             return Ok(None);
         }
-        let mut lexer = Lexer::new(sql, Protocol::Mysql);
+        let mut lexer = Lexer::new(sql, WireProtocol::Mysql);
         if lexer.eat("show") && lexer.eat("warnings") && lexer.all(|token| token == END) {
-            return Ok(Some(Answer::Packets(&self.warnings)));
+            return Ok(Some(DiagnosticsReply::Packets(&self.warnings)));
         }
-        Err(Failure::Unsupported(
+        Err(SessionError::Unsupported(
             "reading an earlier transaction's warnings, except by a plain SHOW WARNINGS",
         ))
     }

@@ -5,14 +5,14 @@ use mysql_common::constants::{CapabilityFlags as Flags, StatusFlags};
 use mysql_common::scramble::{scramble_native, scramble_sha256};
 use subtle::ConstantTimeEq;
 
-use super::Connection;
+use super::MysqlConnection;
 use super::packet::{EOF, put, read};
-use crate::failure::{Failure, Result};
-use crate::fields::{Fields, text};
-use crate::host::PasswordMethod;
-use crate::peer::{LOGIN_BYTES_MAX, Peer};
-use crate::pool::Login;
-use crate::shared::Shared;
+use crate::buffered_connection::{BufferedConnection, LOGIN_BYTES_MAX};
+use crate::field_cursor::{FieldCursor, text};
+use crate::host_services::PasswordMethod;
+use crate::pool::PoolKey;
+use crate::proxy_state::ProxyState;
+use crate::session_error::{Result, SessionError};
 
 pub(super) const NATIVE: &[u8] = b"mysql_native_password";
 pub(super) const SHA2: &[u8] = b"caching_sha2_password";
@@ -51,7 +51,7 @@ pub(super) fn options(flags: Flags, collation: u8) -> Vec<u8> {
 }
 
 pub(super) fn flags_of(options: &[u8]) -> Result<Flags> {
-    Fields(options).u32_le().map(Flags::from_bits_retain)
+    FieldCursor(options).u32_le().map(Flags::from_bits_retain)
 }
 
 /// The challenge response with which a MySQL authentication plugin proves a password.
@@ -65,18 +65,18 @@ pub(super) fn scramble(plugin: &[u8], nonce: &[u8], password: &str) -> Vec<u8> {
 }
 
 /// A client's login request: a handshake response, or a `COM_CHANGE_USER`.
-pub(super) struct Claim {
-    pub(super) login: Login,
+pub(super) struct LoginRequest {
+    pub(super) login: PoolKey,
     plugin: Vec<u8>,
     proof: Vec<u8>,
 }
 
-impl Claim {
-    pub(super) fn parse(packet: &[u8]) -> Result<Claim> {
+impl LoginRequest {
+    pub(super) fn parse(packet: &[u8]) -> Result<LoginRequest> {
         let flags = flags_of(packet)?;
-        let mut fields = Fields(packet);
+        let mut fields = FieldCursor(packet);
         if !flags.contains(Flags::CLIENT_PROTOCOL_41) {
-            return Err(Failure::Unsupported("this version of the protocol"));
+            return Err(SessionError::Unsupported("this version of the protocol"));
         }
         let options = options(flags, fields.bytes(32)?[8]);
         let user = text(fields.string()?);
@@ -94,8 +94,8 @@ impl Claim {
         let plugin = optional(Flags::CLIENT_PLUGIN_AUTH)?
             .unwrap_or(NATIVE)
             .to_vec();
-        Ok(Claim {
-            login: Login {
+        Ok(LoginRequest {
+            login: PoolKey {
                 user,
                 database,
                 options,
@@ -105,8 +105,8 @@ impl Claim {
         })
     }
 
-    pub(super) fn parse_change(argument: &[u8], before: &Login) -> Result<Claim> {
-        let mut fields = Fields(argument);
+    pub(super) fn parse_change(argument: &[u8], before: &PoolKey) -> Result<LoginRequest> {
+        let mut fields = FieldCursor(argument);
         let user = text(fields.string()?);
         let proof = fields.encoded_bytes()?.to_vec();
         let database = fields.string()?.to_vec();
@@ -114,8 +114,8 @@ impl Claim {
             Ok(Ok(collation)) => options(flags_of(&before.options)?, collation),
             _ => before.options.clone(),
         };
-        Ok(Claim {
-            login: Login {
+        Ok(LoginRequest {
+            login: PoolKey {
                 user,
                 database,
                 options,
@@ -126,14 +126,14 @@ impl Claim {
     }
 }
 
-pub(super) struct Handshake {
+pub(super) struct MysqlHandshake {
     nonce: [u8; 20],
     version: String,
 }
 
-impl Handshake {
-    pub(super) fn new(version: String) -> Handshake {
-        Handshake {
+impl MysqlHandshake {
+    pub(super) fn new(version: String) -> MysqlHandshake {
+        MysqlHandshake {
             nonce: std::array::from_fn(|_| rand::random_range(b'%'..=b'~')),
             version,
         }
@@ -151,10 +151,10 @@ impl Handshake {
 
     pub(super) async fn log_in(
         &self,
-        shared: &Shared<Connection>,
-        peer: &mut Peer,
+        shared: &ProxyState<MysqlConnection>,
+        peer: &mut BufferedConnection,
         id: u32,
-    ) -> Result<Login> {
+    ) -> Result<PoolKey> {
         let mut flags = BASIC
             | BEHAVIOUR
             | Flags::CLIENT_PLUGIN_AUTH_LENENC_CLIENT_DATA
@@ -174,11 +174,11 @@ impl Handshake {
             peer.accept_tls(shared.host.acceptor().await).await?;
             response = read(peer, LOGIN_BYTES_MAX).await?;
         }
-        self.authenticate(shared, peer, Claim::parse(&response)?)
+        self.authenticate(shared, peer, LoginRequest::parse(&response)?)
             .await
     }
 
-    async fn switch(&self, peer: &mut Peer, plugin: &[u8]) -> Result<BytesMut> {
+    async fn switch(&self, peer: &mut BufferedConnection, plugin: &[u8]) -> Result<BytesMut> {
         put(peer, &[&[EOF], plugin, &[0], &self.nonce, &[0]].concat());
         read(peer, LOGIN_BYTES_MAX).await
     }
@@ -186,11 +186,11 @@ impl Handshake {
     /// Authenticates a client. The caller sends the final OK packet.
     pub(super) async fn authenticate(
         &self,
-        shared: &Shared<Connection>,
-        peer: &mut Peer,
-        claim: Claim,
-    ) -> Result<Login> {
-        let Claim {
+        shared: &ProxyState<MysqlConnection>,
+        peer: &mut BufferedConnection,
+        claim: LoginRequest,
+    ) -> Result<PoolKey> {
+        let LoginRequest {
             login,
             mut plugin,
             mut proof,

@@ -4,16 +4,16 @@ mod account;
 mod command;
 mod connection;
 mod diagnostics;
-mod effects;
-mod handover;
 mod login;
 mod packet;
+mod query_effects;
 mod response;
 mod serve;
+mod session_transfer;
 mod statements;
 #[cfg(test)]
 mod tests;
 mod variables;
 
-pub(crate) use connection::Connection;
+pub(crate) use connection::MysqlConnection;
 pub(crate) use packet::refusal;

@@ -3,9 +3,9 @@
 use bytes::{Buf, BufMut, BytesMut};
 use mysql_common::constants::StatusFlags;
 
-use crate::failure::{Failure, Result};
-use crate::fields::{Fields, text};
-use crate::peer::Peer;
+use crate::buffered_connection::BufferedConnection;
+use crate::field_cursor::{FieldCursor, text};
+use crate::session_error::{Result, SessionError};
 
 pub(super) const OK: u8 = 0x00;
 pub(super) const NULL: u8 = 0xfb;
@@ -35,7 +35,7 @@ pub(super) mod com {
 }
 
 /// Takes the first MySQL packet from the input buffer, once all its frames have arrived.
-pub(super) fn take(peer: &mut Peer, bytes_max: usize) -> Result<Option<BytesMut>> {
+pub(super) fn take(peer: &mut BufferedConnection, bytes_max: usize) -> Result<Option<BytesMut>> {
     let input = &mut peer.buffers.input;
     let mut end = 0;
     loop {
@@ -45,7 +45,7 @@ pub(super) fn take(peer: &mut Peer, bytes_max: usize) -> Result<Option<BytesMut>
         let length = u32::from_le_bytes([low, middle, high, 0]) as usize;
         (end, peer.sequence) = (end + 4 + length, sequence.wrapping_add(1));
         if end > bytes_max {
-            return Err(Failure::Protocol("its length is out of bounds"));
+            return Err(SessionError::Protocol("its length is out of bounds"));
         }
         if length < FRAME_BYTES_MAX {
             break;
@@ -64,7 +64,7 @@ pub(super) fn take(peer: &mut Peer, bytes_max: usize) -> Result<Option<BytesMut>
 }
 
 /// Reads the next complete packet. Cancel safe.
-pub(super) async fn read(peer: &mut Peer, bytes_max: usize) -> Result<BytesMut> {
+pub(super) async fn read(peer: &mut BufferedConnection, bytes_max: usize) -> Result<BytesMut> {
     loop {
         if let Some(packet) = take(peer, bytes_max)? {
             return Ok(packet);
@@ -73,7 +73,7 @@ pub(super) async fn read(peer: &mut Peer, bytes_max: usize) -> Result<BytesMut> 
     }
 }
 
-pub(super) fn put(peer: &mut Peer, packet: &[u8]) {
+pub(super) fn put(peer: &mut BufferedConnection, packet: &[u8]) {
     let last = packet
         .len()
         .is_multiple_of(FRAME_BYTES_MAX)
@@ -87,17 +87,17 @@ pub(super) fn put(peer: &mut Peer, packet: &[u8]) {
     }
 }
 
-pub(super) fn put_command(peer: &mut Peer, command: u8, argument: &[u8]) {
+pub(super) fn put_command(peer: &mut BufferedConnection, command: u8, argument: &[u8]) {
     peer.sequence = 0;
     put(peer, &[&[command], argument].concat());
 }
 
-pub(super) fn put_ok(peer: &mut Peer, status: StatusFlags) {
+pub(super) fn put_ok(peer: &mut BufferedConnection, status: StatusFlags) {
     let [low, high] = status.bits().to_le_bytes();
     put(peer, &[OK, 0, 0, low, high, 0, 0]);
 }
 
-pub(super) fn put_error(peer: &mut Peer, failure: &Failure) {
+pub(super) fn put_error(peer: &mut BufferedConnection, failure: &SessionError) {
     let (state, number) = failure.codes();
     let state = if number == 1045 { "28000" } else { state };
     put(
@@ -112,7 +112,7 @@ pub(super) fn put_error(peer: &mut Peer, failure: &Failure) {
 }
 
 /// An ERR packet in place of the handshake. It has no SQLSTATE, since no capability has been negotiated.
-pub(crate) fn refusal(failure: &Failure) -> BytesMut {
+pub(crate) fn refusal(failure: &SessionError) -> BytesMut {
     let (_, number) = failure.codes();
     let packet = [
         &[ERR][..],
@@ -132,7 +132,7 @@ pub(super) fn is_eof(packet: &[u8]) -> bool {
 }
 
 /// The error of an ERR packet; none for any other.
-pub(super) fn error_in(packet: &[u8]) -> Option<Failure> {
+pub(super) fn error_in(packet: &[u8]) -> Option<SessionError> {
     let [ERR, low, high, rest @ ..] = packet else {
         return None;
     };
@@ -140,15 +140,14 @@ pub(super) fn error_in(packet: &[u8]) -> Option<Failure> {
         .strip_prefix(b"#")
         .and_then(|rest| rest.split_at_checked(5))
         .unwrap_or((b"HY000", rest));
-    Some(Failure::Server {
+    Some(SessionError::Server {
         state: text(state),
         number: u16::from_le_bytes([*low, *high]),
         message: text(message),
     })
 }
 
-/// An OK or EOF packet.
-pub(super) struct End {
+pub(super) struct OkOrEofPacket {
     /// The value of `ROW_COUNT()` after the statement.
     pub(super) row_count: i64,
     /// The offset of the status flags in the packet.
@@ -158,9 +157,9 @@ pub(super) struct End {
     pub(super) has_insert_id: bool,
 }
 
-impl End {
-    pub(super) fn parse(packet: &[u8]) -> Result<End> {
-        let mut fields = Fields(packet);
+impl OkOrEofPacket {
+    pub(super) fn parse(packet: &[u8]) -> Result<OkOrEofPacket> {
+        let mut fields = FieldCursor(packet);
         let (row_count, insert_id, warnings) = if fields.byte()? == EOF {
             (-1, 0, Some(fields.u16_le()?))
         } else {
@@ -173,7 +172,7 @@ impl End {
         let status_at = packet.len() - fields.0.len();
         let status = fields.u16_le()?;
         let warnings = warnings.map_or_else(|| fields.u16_le(), Ok)?;
-        Ok(End {
+        Ok(OkOrEofPacket {
             row_count,
             status_at,
             status: StatusFlags::from_bits_retain(status),

@@ -2,16 +2,16 @@
 
 use mysql_common::constants::StatusFlags;
 
-use super::packet::{EOF, ERR, End, LOCAL_INFILE, OK, com, is_eof};
-use crate::failure::Result;
-use crate::fields::Fields;
+use super::packet::{EOF, ERR, LOCAL_INFILE, OK, OkOrEofPacket, com, is_eof};
+use crate::field_cursor::FieldCursor;
+use crate::session_error::Result;
 
 /// The status flag, in the low byte, by which `module/session_reports.h` of `data/mysql` says that stored code has left state.
 const HAS_SESSION_STATE: u8 = 0x04;
 
 /// The kind of packet expected next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Next {
+pub(super) enum ExpectedPacket {
     Result,
     Column,
     Row,
@@ -24,8 +24,8 @@ pub(super) enum Next {
     Nothing,
 }
 
-pub(super) struct Response {
-    pub(super) next: Next,
+pub(super) struct ResponseTracker {
+    pub(super) next: ExpectedPacket,
     /// The server's status flags from the response; none after an error packet, which has none.
     pub(super) status: Option<StatusFlags>,
     pub(super) has_failed: bool,
@@ -37,16 +37,16 @@ pub(super) struct Response {
     pub(super) row_count: i64,
 }
 
-impl Response {
-    pub(super) fn to(command: u8) -> Response {
+impl ResponseTracker {
+    pub(super) fn to(command: u8) -> ResponseTracker {
         let next = match command {
-            com::PREPARE => Next::Prepared,
-            com::FETCH | com::FIELD_LIST => Next::Row,
-            com::STATISTICS => Next::Packets(1),
-            com::LONG_DATA => Next::Nothing,
-            _ => Next::Result,
+            com::PREPARE => ExpectedPacket::Prepared,
+            com::FETCH | com::FIELD_LIST => ExpectedPacket::Row,
+            com::STATISTICS => ExpectedPacket::Packets(1),
+            com::LONG_DATA => ExpectedPacket::Nothing,
+            _ => ExpectedPacket::Result,
         };
-        Response {
+        ResponseTracker {
             next,
             status: None,
             has_failed: false,
@@ -60,41 +60,41 @@ impl Response {
 
     /// Reads the next packet, and clears the flag in it that is meant for the proxy.
     pub(super) fn feed(&mut self, packet: &mut [u8]) -> Result<()> {
-        let mut fields = Fields(packet);
+        let mut fields = FieldCursor(packet);
         self.next = match (self.next, fields.byte()?) {
             (_, ERR) => {
                 (self.has_failed, self.status, self.row_count) = (true, None, -1);
-                Next::Nothing
+                ExpectedPacket::Nothing
             }
-            (Next::Result | Next::File, OK | EOF) => self.end(packet)?,
-            (Next::Result | Next::File, LOCAL_INFILE) => Next::File,
-            (Next::Result | Next::File, _) => Next::Column,
+            (ExpectedPacket::Result | ExpectedPacket::File, OK | EOF) => self.end(packet)?,
+            (ExpectedPacket::Result | ExpectedPacket::File, LOCAL_INFILE) => ExpectedPacket::File,
+            (ExpectedPacket::Result | ExpectedPacket::File, _) => ExpectedPacket::Column,
             // If the server opened a cursor, the response ends after the columns: further commands fetch the rows.
-            (Next::Column, _)
+            (ExpectedPacket::Column, _)
                 if is_eof(packet)
-                    && End::parse(packet)?
+                    && OkOrEofPacket::parse(packet)?
                         .status
                         .contains(StatusFlags::SERVER_STATUS_CURSOR_EXISTS) =>
             {
                 self.end(packet)?
             }
-            (Next::Column, _) if is_eof(packet) => Next::Row,
-            (Next::Row, _) if is_eof(packet) => self.end(packet)?,
-            (Next::Prepared, _) => {
+            (ExpectedPacket::Column, _) if is_eof(packet) => ExpectedPacket::Row,
+            (ExpectedPacket::Row, _) if is_eof(packet) => self.end(packet)?,
+            (ExpectedPacket::Prepared, _) => {
                 let _id = fields.u32_le()?;
                 let columns = fields.u16_le()?;
                 let parameters = fields.u16_le()?;
                 let with_eof = |count: u16| usize::from(count) + usize::from(count > 0);
                 packets(with_eof(columns) + with_eof(parameters))
             }
-            (Next::Packets(left), _) => packets(left - 1),
+            (ExpectedPacket::Packets(left), _) => packets(left - 1),
             (same, _) => same,
         };
         Ok(())
     }
 
-    fn end(&mut self, packet: &mut [u8]) -> Result<Next> {
-        let end = End::parse(packet)?;
+    fn end(&mut self, packet: &mut [u8]) -> Result<ExpectedPacket> {
+        let end = OkOrEofPacket::parse(packet)?;
         (self.status, self.has_succeeded) = (Some(end.status), true);
         self.has_session_state |= packet[end.status_at] & HAS_SESSION_STATE != 0;
         packet[end.status_at] &= !HAS_SESSION_STATE;
@@ -103,18 +103,18 @@ impl Response {
         self.has_insert_id |= end.has_insert_id;
         Ok(
             if end.status.contains(StatusFlags::SERVER_MORE_RESULTS_EXISTS) {
-                Next::Result
+                ExpectedPacket::Result
             } else {
-                Next::Nothing
+                ExpectedPacket::Nothing
             },
         )
     }
 }
 
-fn packets(count: usize) -> Next {
+fn packets(count: usize) -> ExpectedPacket {
     if count == 0 {
-        Next::Nothing
+        ExpectedPacket::Nothing
     } else {
-        Next::Packets(count)
+        ExpectedPacket::Packets(count)
     }
 }

@@ -7,47 +7,47 @@ use std::time::Duration;
 use mysql_common::constants::StatusFlags;
 use tokio::time::{sleep, timeout};
 
-use super::Connection;
-use super::account::Account;
-use super::command::{Command, Held};
-use super::connection::Greeting;
-use super::diagnostics::{Answer, Diagnostics};
-use super::handover::{database_of, lacks_last_value};
-use super::login::{Claim, Handshake};
+use super::MysqlConnection;
+use super::account::AccountFingerprint;
+use super::command::{BorrowedConnection, ClientCommand};
+use super::connection::MysqlLoginState;
+use super::diagnostics::{DiagnosticsReply, StatementDiagnostics};
+use super::login::{LoginRequest, MysqlHandshake};
 use super::packet::{com, put, put_error, put_ok, take};
-use super::statements::Statements;
-use super::variables::Variables;
-use crate::admission::Welcome;
-use crate::failure::{Failure, Result};
-use crate::fields::{Fields, text};
-use crate::peer::{MESSAGE_BYTES_MAX, Peer};
-use crate::pool::{Login, ServerStatus};
-use crate::registry::Client;
-use crate::shared::{LOGIN_WITHIN, Server, Shared};
+use super::session_transfer::{database_of, lacks_last_value};
+use super::statements::MysqlClientStatements;
+use super::variables::SessionVariables;
+use crate::buffered_connection::{BufferedConnection, MESSAGE_BYTES_MAX};
+use crate::client_registry::ConnectedClient;
+use crate::field_cursor::{FieldCursor, text};
+use crate::pool::{PoolKey, ServerStatus};
+use crate::proxy_state::{LOGIN_WITHIN, ProxyState, ServerConnection};
+use crate::server_login::LoginOutcome;
+use crate::session_error::{Result, SessionError};
 
 /// How long a client keeps its connection for a statement that reads its diagnostics. Only the commonest of those work on another
 /// connection.
 const LINGER: Duration = Duration::from_millis(20);
 
-const NO_LAST_VALUE: Failure =
-    Failure::Unsupported("LASTVAL() or @@last_gtid of an earlier transaction");
+const NO_LAST_VALUE: SessionError =
+    SessionError::Unsupported("LASTVAL() or @@last_gtid of an earlier transaction");
 
-pub(super) struct Session<'a> {
-    pub(super) shared: &'a Shared<Connection>,
-    pub(super) client: &'a Client,
-    pub(super) peer: &'a mut Peer,
+pub(super) struct MysqlSession<'a> {
+    pub(super) shared: &'a ProxyState<MysqlConnection>,
+    pub(super) client: &'a ConnectedClient,
+    pub(super) peer: &'a mut BufferedConnection,
     /// The client's login, with its current database.
-    pub(super) login: Arc<Login>,
-    pub(super) welcome: Arc<Welcome<Greeting>>,
+    pub(super) login: Arc<PoolKey>,
+    pub(super) welcome: Arc<LoginOutcome<MysqlLoginState>>,
     /// The account as the client's last connection has shown it.
-    pub(super) account: Account,
-    pub(super) diagnostics: Diagnostics,
+    pub(super) account: AccountFingerprint,
+    pub(super) diagnostics: StatementDiagnostics,
     pub(super) status: StatusFlags,
-    pub(super) variables: Variables,
+    pub(super) variables: SessionVariables,
     /// The SQL that sets the role which a routine has given the session.
     pub(super) set_role: Option<Vec<u8>>,
-    pub(super) statements: Statements,
-    pub(super) held: Option<Held>,
+    pub(super) statements: MysqlClientStatements,
+    pub(super) held: Option<BorrowedConnection>,
     pub(super) last_lease: u64,
     /// The number of fresh or reset connections that the session has had.
     pub(super) connections: u64,
@@ -55,15 +55,15 @@ pub(super) struct Session<'a> {
     /// it.
     pub(super) left_diagnostics: bool,
     /// The error to return for the next command, after the server connection was lost between two commands.
-    loss: Option<Failure>,
+    loss: Option<SessionError>,
 }
 
 pub(super) async fn serve(
-    shared: &Shared<Connection>,
-    client: &Client,
-    peer: &mut Peer,
+    shared: &ProxyState<MysqlConnection>,
+    client: &ConnectedClient,
+    peer: &mut BufferedConnection,
 ) -> Result<()> {
-    let handshake = Handshake::new(shared.config().server_version.clone());
+    let handshake = MysqlHandshake::new(shared.config().server_version.clone());
     let login = timeout(
         LOGIN_WITHIN,
         Box::pin(handshake.log_in(shared, peer, client.id)),
@@ -72,18 +72,18 @@ pub(super) async fn serve(
     .map_err(io::Error::from)??;
     let login = Arc::new(login);
     let welcome = shared.admit(client.role, peer, &login).await?;
-    let mut session = Session {
+    let mut session = MysqlSession {
         shared,
         client,
         peer,
         login,
         welcome,
-        account: Account::default(),
-        diagnostics: Diagnostics::default(),
+        account: AccountFingerprint::default(),
+        diagnostics: StatementDiagnostics::default(),
         status: StatusFlags::empty(),
-        variables: Variables::new(),
+        variables: SessionVariables::new(),
         set_role: None,
-        statements: Statements::default(),
+        statements: MysqlClientStatements::default(),
         held: None,
         last_lease: 0,
         connections: 0,
@@ -98,13 +98,13 @@ pub(super) async fn serve(
                 session.release().await;
                 return Ok(());
             }
-            com::CLOSE => session.close_statement(Fields(&command.argument).u32_le()?),
+            com::CLOSE => session.close_statement(FieldCursor(&command.argument).u32_le()?),
             com::RESET_CONNECTION => {
                 session.keep_role().await?;
                 session.begin().await?
             }
             com::CHANGE_USER => {
-                let claim = Claim::parse_change(&command.argument, &session.login)?;
+                let claim = LoginRequest::parse_change(&command.argument, &session.login)?;
                 session.release().await;
                 let login = timeout(
                     LOGIN_WITHIN,
@@ -123,15 +123,15 @@ pub(super) async fn serve(
     }
 }
 
-fn refusal(number: u16, message: &str) -> Failure {
-    Failure::Server {
+fn refusal(number: u16, message: &str) -> SessionError {
+    SessionError::Server {
         state: String::from("HY000"),
         number,
         message: message.to_owned(),
     }
 }
 
-impl Session<'_> {
+impl MysqlSession<'_> {
     /// Starts the first session of a login.
     async fn begin_login(&mut self) -> Result<()> {
         self.account = self.welcome.greeting.account.clone();
@@ -150,19 +150,23 @@ impl Session<'_> {
         }
         self.release().await;
         self.client.detach();
-        (self.held, self.loss, self.last_lease, self.variables) = (None, None, 0, Variables::new());
+        (self.held, self.loss, self.last_lease, self.variables) =
+            (None, None, 0, SessionVariables::new());
         self.connections = 0;
         self.client.set_user(&self.login.user);
-        (self.status, self.diagnostics) = (self.welcome.greeting.status, Diagnostics::default());
+        (self.status, self.diagnostics) = (
+            self.welcome.greeting.status,
+            StatementDiagnostics::default(),
+        );
         put_ok(self.peer, self.status);
         Ok(())
     }
 
-    async fn next_command(&mut self) -> Result<Command> {
+    async fn next_command(&mut self) -> Result<ClientCommand> {
         let idle_max = self.shared.config().idle_client_timeout;
         loop {
             if let Some(packet) = take(self.peer, MESSAGE_BYTES_MAX)? {
-                return Command::parse(packet, &self.statements);
+                return ClientCommand::parse(packet, &self.statements);
             }
             let Some(held) = &mut self.held else {
                 self.peer.idle(idle_max).await?;
@@ -201,7 +205,7 @@ impl Session<'_> {
         }
     }
 
-    async fn perform(&mut self, command: &Command) -> Result<()> {
+    async fn perform(&mut self, command: &ClientCommand) -> Result<()> {
         if !command.effects.reads_counts && !command.effects.reads_warnings {
             // The statement replaces the warnings, so they need not be saved.
             if command.runs_sql()
@@ -235,7 +239,7 @@ impl Session<'_> {
                 | com::PREPARE..=com::FETCH,
                 _,
             ) => return self.forward(command).await,
-            _ => Err(Failure::Unsupported("this command")),
+            _ => Err(SessionError::Unsupported("this command")),
         };
         match outcome {
             Ok(()) => put_ok(self.peer, self.status),
@@ -244,15 +248,15 @@ impl Session<'_> {
         Ok(())
     }
 
-    async fn forward(&mut self, command: &Command) -> Result<()> {
+    async fn forward(&mut self, command: &ClientCommand) -> Result<()> {
         let effects = &command.effects;
         let idle_max = self.shared.config().idle_client_timeout;
         loop {
             let held = match self.held.take() {
                 Some(held) => held,
                 None => match self.borrow().await {
-                    Err(Failure::Canceled) if command.runs_sql() => {
-                        put_error(self.peer, &Failure::Canceled);
+                    Err(SessionError::Canceled) if command.runs_sql() => {
+                        put_error(self.peer, &SessionError::Canceled);
                         return Ok(());
                     }
                     other => other?,
@@ -269,8 +273,10 @@ impl Session<'_> {
             };
             match answer {
                 Ok(None) => {}
-                Ok(Some(Answer::Query(sql))) => replaced = Some(Command::query(&sql)),
-                Ok(Some(Answer::Packets(packets))) => {
+                Ok(Some(DiagnosticsReply::Query(sql))) => {
+                    replaced = Some(ClientCommand::query(&sql))
+                }
+                Ok(Some(DiagnosticsReply::Packets(packets))) => {
                     packets.iter().for_each(|packet| put(self.peer, packet));
                     self.diagnostics.row_count = -1;
                     return Ok(());
@@ -289,12 +295,12 @@ impl Session<'_> {
             (held.is_sent, held.is_answered) = (false, false);
             let outcome = tokio::select! {
                 biased;
-                () = server.falls_to(ServerStatus::Gone) => Err(Failure::StateLost),
+                () = server.falls_to(ServerStatus::Gone) => Err(SessionError::StateLost),
                 outcome = held.run(command, self.peer, &mut self.statements, idle_max) => outcome,
             };
             self.status = held.lease.connection().status;
             if let Some(row_count) = held.row_count.take() {
-                self.diagnostics = Diagnostics {
+                self.diagnostics = StatementDiagnostics {
                     row_count,
                     warnings: Vec::new(),
                 };
@@ -307,15 +313,15 @@ impl Session<'_> {
             }
             if held.is_answered {
                 self.lose();
-                self.loss.get_or_insert(Failure::StateLost);
+                self.loss.get_or_insert(SessionError::StateLost);
                 return Ok(());
             }
             if held.is_sent {
                 let may_commit = command.runs_sql() && (commits_itself || effects.may_commit);
                 return Err(if may_commit {
-                    Failure::OutcomeUnknown
+                    SessionError::OutcomeUnknown
                 } else {
-                    Failure::RolledBack
+                    SessionError::RolledBack
                 });
             }
             self.lose();
@@ -335,7 +341,7 @@ impl Session<'_> {
         if let Some((server, thread)) = victim.cancel() {
             let mut connection = self
                 .shared
-                .connect(server, &Connection::plain_login(&self.login.user))
+                .connect(server, &MysqlConnection::plain_login(&self.login.user))
                 .await?;
             connection
                 .call(

@@ -3,34 +3,34 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Weak};
 
-use super::Connection;
-use super::effects::Effects;
+use super::MysqlConnection;
 use super::packet::{com, put_command};
-use crate::failure::{Failure, Result};
-use crate::fields::Fields;
+use super::query_effects::MysqlQueryEffects;
+use crate::field_cursor::FieldCursor;
+use crate::session_error::{Result, SessionError};
 
 const CLIENT_BYTES_MAX: usize = 64 << 20;
 const OVERHEAD_BYTES: usize = 256;
 /// Maximum prepared statements kept on one connection. All connections share the server's `max_prepared_stmt_count`.
 const SERVER_STATEMENTS_MAX: usize = 100;
 
-pub(super) struct Statement {
+pub(super) struct MysqlPreparedStatement {
     pub(super) sql: Vec<u8>,
-    pub(super) effects: Arc<Effects>,
+    pub(super) effects: Arc<MysqlQueryEffects>,
     pub(super) parameters: usize,
 }
 
 /// One client's prepared statements, each with the parameter types of its last execution.
 #[derive(Default)]
-pub(super) struct Statements {
-    by_id: HashMap<u32, (Arc<Statement>, Vec<u8>)>,
+pub(super) struct MysqlClientStatements {
+    by_id: HashMap<u32, (Arc<MysqlPreparedStatement>, Vec<u8>)>,
     last_id: u32,
     /// The id from the last PREPARE, if that succeeded.
     newest: Option<u32>,
     bytes: usize,
 }
 
-impl Statements {
+impl MysqlClientStatements {
     pub(super) fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
@@ -53,17 +53,17 @@ impl Statements {
         self.newest = None;
     }
 
-    pub(super) fn get(&self, id: u32) -> Option<Arc<Statement>> {
+    pub(super) fn get(&self, id: u32) -> Option<Arc<MysqlPreparedStatement>> {
         self.by_id.get(&id).map(|(statement, _)| statement.clone())
     }
 
-    pub(super) fn insert(&mut self, statement: Arc<Statement>) -> Result<u32> {
+    pub(super) fn insert(&mut self, statement: Arc<MysqlPreparedStatement>) -> Result<u32> {
         self.bytes += statement.sql.len() + OVERHEAD_BYTES;
         let id = self
             .last_id
             .checked_add(1)
             .filter(|_| self.bytes <= CLIENT_BYTES_MAX);
-        self.last_id = id.ok_or(Failure::Unsupported(
+        self.last_id = id.ok_or(SessionError::Unsupported(
             "more than 64 MiB of prepared statements in one session",
         ))?;
         self.by_id.insert(self.last_id, (statement, Vec::new()));
@@ -85,12 +85,12 @@ impl Statements {
     /// Adds the parameter types to an EXECUTE's payload. A client sends them only when they change, but the server connection may
     /// have changed.
     pub(super) fn with_types(&mut self, argument: &[u8]) -> Result<Vec<u8>> {
-        let found = self.by_id.get_mut(&Fields(argument).u32_le()?);
+        let found = self.by_id.get_mut(&FieldCursor(argument).u32_le()?);
         let Some((statement, types)) = found.filter(|(statement, _)| statement.parameters > 0)
         else {
             return Ok(argument.to_vec());
         };
-        let mut fields = Fields(argument);
+        let mut fields = FieldCursor(argument);
         // The fixed part of an EXECUTE: statement id, flags, iteration count, and the bitmap of NULL parameters.
         let head = fields.bytes(9 + statement.parameters.div_ceil(8))?;
         if fields.byte()? != 0 {
@@ -101,9 +101,9 @@ impl Statements {
 }
 
 /// One server connection's prepared statements. The most recently used one is last.
-pub(super) type Prepared = VecDeque<(Weak<Statement>, u32)>;
+pub(super) type ServerStatements = VecDeque<(Weak<MysqlPreparedStatement>, u32)>;
 
-impl Connection {
+impl MysqlConnection {
     /// Closes the server's prepared statements that their clients have closed. With `trims`, also closes the oldest others while
     /// there are too many.
     pub(super) fn close_statements(&mut self, trims: bool) {
@@ -120,11 +120,11 @@ impl Connection {
 
     /// Prepares all of a client's statements before it changes its database or `sql_mode`, since a statement keeps those that
     /// it was prepared under.
-    pub(super) async fn prepare_all(&mut self, statements: &Statements) -> Result<()> {
+    pub(super) async fn prepare_all(&mut self, statements: &MysqlClientStatements) -> Result<()> {
         for (statement, _) in statements.by_id.values() {
             match self.id_of(statement).await {
                 // A statement's table may have been dropped. That must not fail the change of database.
-                Err(refusal @ Failure::Server { .. }) if !refusal.is_server_away() => {}
+                Err(refusal @ SessionError::Server { .. }) if !refusal.is_server_away() => {}
                 other => _ = other?,
             }
         }
@@ -132,7 +132,7 @@ impl Connection {
     }
 
     /// The server connection's id for a prepared statement. Prepares it first if necessary.
-    pub(super) async fn id_of(&mut self, statement: &Arc<Statement>) -> Result<u32> {
+    pub(super) async fn id_of(&mut self, statement: &Arc<MysqlPreparedStatement>) -> Result<u32> {
         let at = self
             .prepared
             .iter()
@@ -148,7 +148,7 @@ impl Connection {
 
 /// Parses the response to a PREPARE: the new statement's id and its number of parameters.
 pub(super) fn parse_prepared(packet: &[u8]) -> Result<(u32, usize)> {
-    let mut fields = Fields(packet);
+    let mut fields = FieldCursor(packet);
     let _ok = fields.byte()?;
     let id = fields.u32_le()?;
     let _columns = fields.u16_le()?;

@@ -5,18 +5,18 @@ use std::sync::Arc;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::command::Command;
-use super::effects::Effects;
-use super::login::Claim;
+use super::command::ClientCommand;
+use super::login::LoginRequest;
 use super::packet::{ERR, error_in, put, take};
-use super::response::{Next, Response};
-use super::statements::{Statement, Statements};
-use crate::peer::Peer;
+use super::query_effects::MysqlQueryEffects;
+use super::response::{ExpectedPacket, ResponseTracker};
+use super::statements::{MysqlClientStatements, MysqlPreparedStatement};
+use crate::buffered_connection::BufferedConnection;
 
-fn with_one_parameter() -> Statements {
-    let mut statements = Statements::default();
+fn with_one_parameter() -> MysqlClientStatements {
+    let mut statements = MysqlClientStatements::default();
     statements
-        .insert(Arc::new(Statement {
+        .insert(Arc::new(MysqlPreparedStatement {
             sql: Vec::new(),
             effects: Arc::default(),
             parameters: 1,
@@ -50,7 +50,7 @@ fn variables_follow_and_other_state_pins() {
         ("do 1; lock tables t read", "", true),
         ("set timestamp = 1", "", true),
     ] {
-        let effects = Effects::of(sql.as_bytes());
+        let effects = MysqlQueryEffects::of(sql.as_bytes());
         assert_eq!(
             (
                 Vec::from_iter(effects.variables).join(" ").as_str(),
@@ -82,7 +82,7 @@ fn only_the_first_statement_reads_the_diagnostics_of_an_earlier_query() {
             false,
         ),
     ] {
-        let effects = Effects::of(sql.as_bytes());
+        let effects = MysqlQueryEffects::of(sql.as_bytes());
         assert_eq!(
             (effects.reads_counts, effects.reads_warnings),
             (counts, warnings),
@@ -99,7 +99,11 @@ fn only_a_qualified_routine_may_be_of_a_package() {
         ("insert into shop.t (a) select u.a from u", false),
         ("call plain(1)", false),
     ] {
-        assert_eq!(Effects::of(sql.as_bytes()).may_call_package, may, "{sql}");
+        assert_eq!(
+            MysqlQueryEffects::of(sql.as_bytes()).may_call_package,
+            may,
+            "{sql}"
+        );
     }
 }
 
@@ -119,7 +123,7 @@ fn an_execution_without_types_gets_the_last_ones() {
 #[test]
 fn packets_survive_framing_at_its_boundary() {
     for length in [0, 0xff_fffe, 0xff_ffff, 0x100_0000] {
-        let mut peer = Peer::new(tokio::io::empty());
+        let mut peer = BufferedConnection::new(tokio::io::empty());
         let packet = vec![7; length];
         put(&mut peer, &packet);
         peer.buffers.input = peer.buffers.output.split();
@@ -136,13 +140,13 @@ proptest! {
 
     #[test]
     fn names_of_variables_are_safe_in_sql(sql in r#"(set |session|a|é|kill |/\*!|[-@'"`#*/(),.;=\\ ]){0,20}"#) {
-        let names = String::from_iter(Effects::of(sql.as_bytes()).variables);
+        let names = String::from_iter(MysqlQueryEffects::of(sql.as_bytes()).variables);
         prop_assert!(names.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_'));
     }
 
     #[test]
     fn any_stream_is_cut_into_packets_within_the_limit(bytes in vec(prop_oneof![0_u8..4, any::<u8>()], 0..64)) {
-        let mut peer = Peer::new(tokio::io::empty());
+        let mut peer = BufferedConnection::new(tokio::io::empty());
         peer.buffers.input.extend_from_slice(&bytes);
         let mut taken = 0;
         while let Ok(Some(packet)) = take(&mut peer, 32) {
@@ -154,14 +158,14 @@ proptest! {
 
     #[test]
     fn any_packet_is_read_or_refused(command in 0_u8..32, packets in vec(vec(prop_oneof![0_u8..3, 0x16_u8..0x1d, 0xfb_u8..], 0..48), 0..6)) {
-        let mut response = Response::to(command);
+        let mut response = ResponseTracker::to(command);
         let mut statements = with_one_parameter();
         for packet in &packets {
-            prop_assert!(response.feed(&mut packet.clone()).is_err() || response.next != Next::Packets(0));
-            for claim in [Claim::parse(packet), Claim::parse_change(packet, &Default::default())].into_iter().flatten() {
+            prop_assert!(response.feed(&mut packet.clone()).is_err() || response.next != ExpectedPacket::Packets(0));
+            for claim in [LoginRequest::parse(packet), LoginRequest::parse_change(packet, &Default::default())].into_iter().flatten() {
                 prop_assert!(!claim.login.user.contains('\0') && !claim.login.database.contains(&0));
             }
-            prop_assert!(Command::parse(packet[..].into(), &statements).is_err() || !packet.is_empty());
+            prop_assert!(ClientCommand::parse(packet[..].into(), &statements).is_err() || !packet.is_empty());
             let execution = [&[1, 0, 0, 0], &packet[..]].concat();
             prop_assert!(statements.with_types(&execution).map_or(true, |typed| typed.len() >= execution.len()));
         }

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mysql_common::constants::StatusFlags;
 
-use super::Connection;
-use super::connection::{ASK_FOR_REPORTS, Greeting};
+use super::MysqlConnection;
+use super::connection::{ASK_FOR_REPORTS, MysqlLoginState};
 use super::packet::{com, put_command};
-use crate::failure::Result;
-use crate::fields::text;
+use crate::field_cursor::text;
+use crate::session_error::Result;
 
 /// Session variables' values as SQL literals, by name. In this alphabetical order, a collation is set after its character set.
-pub(super) type Variables = BTreeMap<String, String>;
+pub(super) type SessionVariables = BTreeMap<String, String>;
 
 /// The variables of `SET NAMES`.
 pub(super) const CHARACTER_SET: [&str; 3] = [
@@ -24,9 +24,12 @@ pub(super) const CHARACTER_SET: [&str; 3] = [
 pub(super) const OF_PARSING: [&str; 3] =
     ["character_set_client", "collation_connection", "sql_mode"];
 
-impl Connection {
+impl MysqlConnection {
     /// Reads session variables. The names must have only letters, digits and underscores.
-    pub(super) async fn read_variables(&mut self, names: &BTreeSet<String>) -> Result<Variables> {
+    pub(super) async fn read_variables(
+        &mut self,
+        names: &BTreeSet<String>,
+    ) -> Result<SessionVariables> {
         // Before 11.1, MariaDB calls the two `transaction_` variables `tx_isolation` and `tx_read_only`.
         let own_name = |name: &String| match name.strip_prefix("transaction_") {
             Some(rest @ ("isolation" | "read_only")) if self.is_mariadb => format!("tx_{rest}"),
@@ -69,8 +72,8 @@ impl Connection {
     /// Resets a server connection's session state from its last client, and sets that of the next client.
     pub(super) async fn restore(
         &mut self,
-        login: &Greeting,
-        variables: &Variables,
+        login: &MysqlLoginState,
+        variables: &SessionVariables,
         set_role: Option<&[u8]>,
         status: StatusFlags,
     ) -> Result<()> {

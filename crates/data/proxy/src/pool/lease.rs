@@ -9,8 +9,8 @@ use quorate_base::Epoch;
 use tokio::sync::watch;
 
 use super::lend::{Pool, PoolState};
-use super::state::{Grant, Idle, Login, Pooled};
-use crate::config::Route;
+use super::state::{ConnectionGrant, IdleConnection, PoolKey, PooledConnection};
+use crate::config::TargetServers;
 
 /// The reason to pin each client of a server that lacks Quorate's module. Nothing else tells what stored code leaves in a session.
 pub(crate) const NO_REPORTS: &str = "a server that does not report sessions' state";
@@ -26,15 +26,18 @@ pub(crate) enum ServerStatus {
 
 /// Watches whether one database server still takes the proxy's traffic.
 #[derive(Clone)]
-pub(crate) struct ServerWatch {
+pub(crate) struct ServerStatusWatch {
     pub(crate) address: SocketAddr,
     epoch: Epoch,
-    route: watch::Receiver<Route>,
+    route: watch::Receiver<TargetServers>,
 }
 
-impl ServerWatch {
-    pub(super) fn new(address: SocketAddr, route: &watch::Sender<Route>) -> ServerWatch {
-        ServerWatch {
+impl ServerStatusWatch {
+    pub(super) fn new(
+        address: SocketAddr,
+        route: &watch::Sender<TargetServers>,
+    ) -> ServerStatusWatch {
+        ServerStatusWatch {
             address,
             epoch: route.borrow().epoch,
             route: route.subscribe(),
@@ -62,10 +65,10 @@ impl ServerWatch {
 
 /// A client's hold on a pooled connection. Dropping it closes the connection, and so rolls back its transaction. `release`
 /// returns it to the pool.
-pub(crate) struct Lease<C: Pooled> {
+pub(crate) struct ConnectionLease<C: PooledConnection> {
     pool: Arc<Pool<C>>,
-    pub(crate) login: Arc<Login>,
-    pub(crate) server: ServerWatch,
+    pub(crate) login: Arc<PoolKey>,
+    pub(crate) server: ServerStatusWatch,
     /// The sequence number of this borrow of a pooled connection, from 1.
     pub(crate) number: u64,
     /// The number of the previous lease (borrow) of the same connection.
@@ -76,22 +79,22 @@ pub(crate) struct Lease<C: Pooled> {
     is_reusable: bool,
 }
 
-impl<C: Pooled> Lease<C> {
+impl<C: PooledConnection> ConnectionLease<C> {
     pub(super) fn new(
         pool: &Arc<Pool<C>>,
         state: &mut PoolState<C>,
-        login: Arc<Login>,
-        grant: Grant<C>,
+        login: Arc<PoolKey>,
+        grant: ConnectionGrant<C>,
     ) -> Self {
         let (address, previous, connection) = match grant {
-            Grant::Reuse(idle) => (idle.server, Some(idle.lease), Some(idle.connection)),
-            Grant::Connect(server) => (server, None, None),
+            ConnectionGrant::Reuse(idle) => (idle.server, Some(idle.lease), Some(idle.connection)),
+            ConnectionGrant::Connect(server) => (server, None, None),
         };
         *state.lent.entry(address).or_default() += 1;
         state.connecting += usize::from(connection.is_none());
         state.usage.borrows += 1;
-        let server = ServerWatch::new(address, &pool.route);
-        Lease {
+        let server = ServerStatusWatch::new(address, &pool.route);
+        ConnectionLease {
             pool: pool.clone(),
             login,
             server,
@@ -160,7 +163,7 @@ impl<C: Pooled> Lease<C> {
     }
 }
 
-impl<C: Pooled> Drop for Lease<C> {
+impl<C: PooledConnection> Drop for ConnectionLease<C> {
     fn drop(&mut self) {
         let mut state = self.pool.state();
         let server = self.server.address;
@@ -172,7 +175,7 @@ impl<C: Pooled> Drop for Lease<C> {
             && self.server.standing() == ServerStatus::Target
             && state.open_to(server) < state.limit();
         match self.connection.take().filter(|_| stays) {
-            Some(connection) => state.idle.push(Idle {
+            Some(connection) => state.idle.push(IdleConnection {
                 connection,
                 login: self.login.clone(),
                 server,

@@ -6,25 +6,27 @@ use std::time::Instant;
 
 use tokio::sync::{Notify, oneshot, watch};
 
-use super::lease::{Lease, ServerWatch};
-use super::state::{Grant, Login, Pooled, State, Usage, Waiter};
-use crate::config::{Config, Route};
-use crate::failure::{Failure, Result};
+use super::lease::{ConnectionLease, ServerStatusWatch};
+use super::state::{
+    ConnectionGrant, PoolAccounting, PoolKey, PoolStats, PooledConnection, WaitingClient,
+};
+use crate::config::{ProxyConfig, TargetServers};
+use crate::session_error::{Result, SessionError};
 
-pub(super) type PoolState<C> = State<C, oneshot::Sender<Lease<C>>>;
+pub(super) type PoolState<C> = PoolAccounting<C, oneshot::Sender<ConnectionLease<C>>>;
 
-pub(crate) struct Pool<C: Pooled> {
+pub(crate) struct Pool<C: PooledConnection> {
     state: Mutex<PoolState<C>>,
     /// The servers that this pool connects to. It is changed only while `state` is locked.
-    pub(crate) route: watch::Sender<Route>,
+    pub(crate) route: watch::Sender<TargetServers>,
     /// Wakes the client sessions that hold a server connection which they could return to the pool.
     pub(crate) wanted: Notify,
 }
 
-impl<C: Pooled> Pool<C> {
+impl<C: PooledConnection> Pool<C> {
     pub(crate) fn new() -> Arc<Self> {
         Arc::new(Pool {
-            state: Mutex::new(State::new()),
+            state: Mutex::new(PoolAccounting::new()),
             route: watch::Sender::default(),
             wanted: Notify::new(),
         })
@@ -34,7 +36,7 @@ impl<C: Pooled> Pool<C> {
         self.state.lock().expect("no holder of the lock panics")
     }
 
-    pub(crate) fn configure(self: &Arc<Self>, share: f64, gateways: usize, route: Route) {
+    pub(crate) fn configure(self: &Arc<Self>, share: f64, gateways: usize, route: TargetServers) {
         let mut state = self.state();
         (state.share, state.gateways) = (share, gateways.max(1));
         if *self.route.borrow() != route {
@@ -54,30 +56,30 @@ impl<C: Pooled> Pool<C> {
     /// Borrows an idle connection without waiting, unless other clients are queued.
     pub(crate) fn try_lend(
         self: &Arc<Self>,
-        login: &Arc<Login>,
+        login: &Arc<PoolKey>,
         last_lease: u64,
-    ) -> Option<Lease<C>> {
+    ) -> Option<ConnectionLease<C>> {
         let mut state = self.state();
         if !state.waiters.is_empty() {
             return None;
         }
         let idle = state.take_idle(login, last_lease)?;
-        Some(Lease::new(
+        Some(ConnectionLease::new(
             self,
             &mut state,
             login.clone(),
-            Grant::Reuse(idle),
+            ConnectionGrant::Reuse(idle),
         ))
     }
 
     /// Waits for a connection, or for a permit to open one.
-    pub(crate) async fn lend(self: &Arc<Self>, login: &Arc<Login>) -> Result<Lease<C>> {
+    pub(crate) async fn lend(self: &Arc<Self>, login: &Arc<PoolKey>) -> Result<ConnectionLease<C>> {
         loop {
             if let Some(why) = self.route.borrow().refusal {
-                return Err(Failure::NoTarget(why));
+                return Err(SessionError::NoTarget(why));
             }
             let (reply, granted) = oneshot::channel();
-            self.state().waiters.push_back(Waiter {
+            self.state().waiters.push_back(WaitingClient {
                 login: login.clone(),
                 since: Instant::now(),
                 reply,
@@ -104,13 +106,13 @@ impl<C: Pooled> Pool<C> {
                 return;
             };
             if waiter.reply.is_closed() {
-                if let Grant::Reuse(idle) = grant {
+                if let ConnectionGrant::Reuse(idle) = grant {
                     state.idle.push(idle);
                 }
                 continue;
             }
             state.usage.waited += waiter.since.elapsed();
-            let lease = Lease::new(self, &mut state, waiter.login, grant);
+            let lease = ConnectionLease::new(self, &mut state, waiter.login, grant);
             // Unlock before sending: if the waiter is gone, the lease is dropped here, and its destructor takes the same lock.
             drop(state);
             drop(waiter.reply.send(lease));
@@ -118,10 +120,10 @@ impl<C: Pooled> Pool<C> {
     }
 
     /// The server for a connection outside the pool; none while there is no target.
-    pub(crate) fn best_server(&self) -> Option<ServerWatch> {
+    pub(crate) fn best_server(&self) -> Option<ServerStatusWatch> {
         let state = self.state();
         let address = state.best_of(&self.route.borrow().targets)?;
-        Some(ServerWatch::new(address, &self.route))
+        Some(ServerStatusWatch::new(address, &self.route))
     }
 
     /// Whether the pool could open another connection to this server at once.
@@ -146,7 +148,7 @@ impl<C: Pooled> Pool<C> {
         state.stale_up_to = state.usage.borrows;
     }
 
-    pub(crate) fn expire(&self, config: &Config) {
+    pub(crate) fn expire(&self, config: &ProxyConfig) {
         let mut state = self.state();
         state.waiters.retain(|waiter| !waiter.reply.is_closed());
         state.expire(config, Instant::now());
@@ -156,11 +158,11 @@ impl<C: Pooled> Pool<C> {
         self.state().open_to(server) > 0
     }
 
-    pub(crate) fn usage(&self) -> Usage {
+    pub(crate) fn usage(&self) -> PoolStats {
         let state = self.state();
         let borrowed = state.lent.values().sum::<usize>() - state.connecting;
         let allowed = state.limit().min(state.server_max) * self.route.borrow().targets.len();
-        Usage {
+        PoolStats {
             open: borrowed + state.idle.len(),
             borrowed,
             allowed,

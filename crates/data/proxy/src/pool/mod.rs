@@ -8,7 +8,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use lease::{Lease, NO_REPORTS, ServerStatus};
+pub(crate) use lease::{ConnectionLease, NO_REPORTS, ServerStatus};
 pub(crate) use lend::Pool;
-pub use state::Usage;
-pub(crate) use state::{Login, Pooled};
+pub use state::PoolStats;
+pub(crate) use state::{PoolKey, PooledConnection};

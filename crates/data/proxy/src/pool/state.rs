@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::config::Config;
+use crate::config::ProxyConfig;
 
 /// The most server connections that a pool opens concurrently. More would only slow down a newly promoted server.
 const CONNECTING_MAX: usize = 4;
@@ -22,7 +22,7 @@ const RESERVED_CONNECTIONS: usize = 10;
 
 /// The pooling key: the parts of a client's login that no later statement can change. Clients with equal keys share connections.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Login {
+pub(crate) struct PoolKey {
     pub(crate) user: String,
     pub(crate) database: Vec<u8>,
     /// The login options, in the protocol's encoding.
@@ -30,7 +30,7 @@ pub(crate) struct Login {
 }
 
 /// A DB proxy's pooled connection to a database server.
-pub(crate) trait Pooled: Send + 'static {
+pub(crate) trait PooledConnection: Send + 'static {
     /// Whether an idle connection can still be used.
     fn is_alive(&mut self) -> bool;
 
@@ -40,7 +40,7 @@ pub(crate) trait Pooled: Send + 'static {
 
 /// A pool's statistics.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Usage {
+pub struct PoolStats {
     /// The number of the pool's open server connections.
     pub open: usize,
     /// Connections in use by a client.
@@ -55,30 +55,30 @@ pub struct Usage {
     pub waited: Duration,
 }
 
-pub(super) struct Idle<C> {
+pub(super) struct IdleConnection<C> {
     pub(super) connection: Box<C>,
-    pub(super) login: Arc<Login>,
+    pub(super) login: Arc<PoolKey>,
     pub(super) server: SocketAddr,
     pub(super) since: Instant,
     /// The sequence number of the connection's last borrow.
     pub(super) lease: u64,
 }
 
-pub(super) struct Waiter<R> {
-    pub(super) login: Arc<Login>,
+pub(super) struct WaitingClient<R> {
+    pub(super) login: Arc<PoolKey>,
     pub(super) since: Instant,
     pub(super) reply: R,
 }
 
-pub(super) enum Grant<C> {
-    Reuse(Idle<C>),
+pub(super) enum ConnectionGrant<C> {
+    Reuse(IdleConnection<C>),
     Connect(SocketAddr),
 }
 
-pub(super) struct State<C, R> {
+pub(super) struct PoolAccounting<C, R> {
     /// The idle connections, the most recently used last.
-    pub(super) idle: Vec<Idle<C>>,
-    pub(super) waiters: VecDeque<Waiter<R>>,
+    pub(super) idle: Vec<IdleConnection<C>>,
+    pub(super) waiters: VecDeque<WaitingClient<R>>,
     /// The number of borrowed connections for each server, including those still connecting.
     pub(super) lent: BTreeMap<SocketAddr, usize>,
     pub(super) connecting: usize,
@@ -91,12 +91,12 @@ pub(super) struct State<C, R> {
     pub(super) gateways: usize,
     /// Connections whose last borrow has this sequence number or a lower one are stale, and are not reused.
     pub(super) stale_up_to: u64,
-    pub(super) usage: Usage,
+    pub(super) usage: PoolStats,
 }
 
-impl<C: Pooled, R> State<C, R> {
+impl<C: PooledConnection, R> PoolAccounting<C, R> {
     pub(super) fn new() -> Self {
-        State {
+        PoolAccounting {
             idle: Vec::new(),
             waiters: VecDeque::new(),
             lent: BTreeMap::new(),
@@ -107,7 +107,7 @@ impl<C: Pooled, R> State<C, R> {
             share: 1.0,
             gateways: 1,
             stale_up_to: 0,
-            usage: Usage::default(),
+            usage: PoolStats::default(),
         }
     }
 
@@ -137,7 +137,11 @@ impl<C: Pooled, R> State<C, R> {
     }
 
     /// Takes an idle connection. Prefers the one that this client borrowed last, which needs no reset.
-    pub(super) fn take_idle(&mut self, login: &Arc<Login>, last_lease: u64) -> Option<Idle<C>> {
+    pub(super) fn take_idle(
+        &mut self,
+        login: &Arc<PoolKey>,
+        last_lease: u64,
+    ) -> Option<IdleConnection<C>> {
         loop {
             let own = self
                 .idle
@@ -152,7 +156,10 @@ impl<C: Pooled, R> State<C, R> {
     }
 
     /// The next waiting client that can be given a pooled connection, or a permit to open one.
-    pub(super) fn next_grant(&mut self, targets: &[SocketAddr]) -> Option<(Waiter<R>, Grant<C>)> {
+    pub(super) fn next_grant(
+        &mut self,
+        targets: &[SocketAddr],
+    ) -> Option<(WaitingClient<R>, ConnectionGrant<C>)> {
         let first = self.waiters.front()?.since;
         let may_connect = self.connecting < CONNECTING_MAX;
         for at in 0..self.waiters.len() {
@@ -162,7 +169,7 @@ impl<C: Pooled, R> State<C, R> {
                 break;
             }
             if let Some(idle) = self.take_idle(&self.waiters[at].login.clone(), 0) {
-                return Some((self.waiters.remove(at)?, Grant::Reuse(idle)));
+                return Some((self.waiters.remove(at)?, ConnectionGrant::Reuse(idle)));
             }
         }
         let mut server = self.best_of(targets).filter(|_| may_connect)?;
@@ -170,11 +177,11 @@ impl<C: Pooled, R> State<C, R> {
             server = self.idle.first()?.server;
             self.idle.remove(0);
         }
-        Some((self.waiters.pop_front()?, Grant::Connect(server)))
+        Some((self.waiters.pop_front()?, ConnectionGrant::Connect(server)))
     }
 
     /// Closes the idle connections that are dead, have timed out, or exceed the idle limit.
-    pub(super) fn expire(&mut self, config: &Config, now: Instant) {
+    pub(super) fn expire(&mut self, config: &ProxyConfig, now: Instant) {
         self.failed.retain(|_, at| now - *at < AVOID_FOR);
         self.logged_pins.retain(|_, at| now - *at < LOG_PIN_EVERY);
         let allowed = (self.server_max as f64 * config.idle_share) as usize;

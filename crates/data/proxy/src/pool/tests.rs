@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use super::*;
-use crate::config::Route;
-use crate::failure::Result;
+use crate::config::TargetServers;
+use crate::session_error::Result;
 
-struct Fake {
+struct FakeConnection {
     is_alive: bool,
 }
 
-impl Pooled for Fake {
+impl PooledConnection for FakeConnection {
     fn is_alive(&mut self) -> bool {
         self.is_alive
     }
@@ -27,33 +27,35 @@ fn server(port: u16) -> SocketAddr {
     ([127, 0, 0, 1], port).into()
 }
 
-fn route(port: u16) -> Route {
-    Route {
+fn route(port: u16) -> TargetServers {
+    TargetServers {
         targets: vec![server(port)],
-        ..Route::default()
+        ..TargetServers::default()
     }
 }
 
-fn login(user: &str) -> Arc<Login> {
-    Arc::new(Login {
+fn login(user: &str) -> Arc<PoolKey> {
+    Arc::new(PoolKey {
         user: user.into(),
-        ..Login::default()
+        ..PoolKey::default()
     })
 }
 
-fn granted(lending: Pin<&mut impl Future<Output = Result<Lease<Fake>>>>) -> Option<Lease<Fake>> {
+fn granted(
+    lending: Pin<&mut impl Future<Output = Result<ConnectionLease<FakeConnection>>>>,
+) -> Option<ConnectionLease<FakeConnection>> {
     let Poll::Ready(lease) = lending.poll(&mut Context::from_waker(Waker::noop())) else {
         return None;
     };
     let mut lease = lease.unwrap();
     if !lease.is_connected() {
-        lease.connected(Fake { is_alive: true });
+        lease.connected(FakeConnection { is_alive: true });
     }
     Some(lease)
 }
 
 /// A pool of one connection, which the user `app` has borrowed.
-fn full() -> (Arc<Pool<Fake>>, Lease<Fake>) {
+fn full() -> (Arc<Pool<FakeConnection>>, ConnectionLease<FakeConnection>) {
     let pool = Pool::new();
     pool.configure(0.01, 1, route(1));
     let lease = granted(pin!(pool.lend(&login("app")))).unwrap();
@@ -105,9 +107,9 @@ fn a_drain_lets_transactions_end_and_holds_new_ones_for_the_next_server() {
     pool.configure(
         1.0,
         1,
-        Route {
+        TargetServers {
             draining: vec![server(1)],
-            ..Route::default()
+            ..TargetServers::default()
         },
     );
     let mut waiting = pin!(pool.lend(&app));
@@ -125,7 +127,7 @@ fn a_new_epoch_ends_leases_at_the_same_address() {
     pool.configure(
         1.0,
         1,
-        Route {
+        TargetServers {
             epoch: route(1).epoch.next(),
             ..route(1)
         },
@@ -135,7 +137,7 @@ fn a_new_epoch_ends_leases_at_the_same_address() {
 
 #[test]
 fn the_pools_of_all_gateways_together_leave_ten_connections_free() {
-    let mut state = state::State::<Fake, ()>::new();
+    let mut state = state::PoolAccounting::<FakeConnection, ()>::new();
     (state.server_max, state.share, state.gateways) = (100, 0.5, 2);
     assert_eq!(state.limit(), 45);
 }

@@ -8,20 +8,20 @@ use bytes::{Bytes, BytesMut};
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{ChannelBinding, ScramSha256};
 
-use super::defaults::{Defaults, READ_DEFAULTS};
+use super::login_defaults::{LoginDefaults, READ_DEFAULTS};
 use super::message::{
     SSL_REQUEST, VERSION_3, auth, columns, put, put_error, put_untagged, read, server_error,
 };
-use super::report::{ASK_FOR_REPORTS, Report};
-use super::scram::Keys;
-use super::session::ServerState;
-use crate::admission::Welcome;
-use crate::failure::{Failure, Result};
-use crate::fields::{Fields, text};
-use crate::peer::Peer;
-use crate::pool::{Login, Pooled};
-use crate::registry::Client;
-use crate::shared::{Server, Shared};
+use super::scram::ScramKeyCache;
+use super::session::ServerSessionState;
+use super::session_report::{ASK_FOR_REPORTS, SessionStateReport};
+use crate::buffered_connection::BufferedConnection;
+use crate::client_registry::ConnectedClient;
+use crate::field_cursor::{FieldCursor, text};
+use crate::pool::{PoolKey, PooledConnection};
+use crate::proxy_state::{ProxyState, ServerConnection};
+use crate::server_login::LoginOutcome;
+use crate::session_error::{Result, SessionError};
 
 /// Gives the digest of `module/session_reports.c` in `data/postgres`, or nothing if the server lacks the module.
 const ACCOUNT_DIGEST: &str =
@@ -32,25 +32,29 @@ WHERE rolname = SESSION_USER AND datname = pg_catalog.current_database())";
 
 /// The part of a login's outcome that lasts for the client's session.
 #[derive(Clone)]
-pub(crate) struct Greeting {
+pub(crate) struct PostgresLoginState {
     /// The `ParameterStatus` messages, except that of `application_name`.
     pub(super) parameters: Bytes,
-    pub(super) defaults: Arc<Defaults>,
+    pub(super) defaults: Arc<LoginDefaults>,
     /// The OIDs of the user and the database, whose names others may get.
     pub(super) identity: Bytes,
 }
 
-pub(crate) struct Connection {
-    pub(super) peer: Peer,
-    pub(super) state: ServerState,
+pub(crate) struct PostgresConnection {
+    pub(super) peer: BufferedConnection,
+    pub(super) state: ServerSessionState,
     pub(super) cancel_key: Bytes,
-    welcome: Arc<Welcome<Greeting>>,
+    welcome: Arc<LoginOutcome<PostgresLoginState>>,
     connections_max: usize,
 }
 
-impl Connection {
+impl PostgresConnection {
     /// Runs the init query after a login, and reads what each session begins with.
-    async fn initialize(mut peer: Peer, init_query: String, began: Instant) -> Result<Connection> {
+    async fn initialize(
+        mut peer: BufferedConnection,
+        init_query: String,
+        began: Instant,
+    ) -> Result<PostgresConnection> {
         put(
             &mut peer.buffers.output,
             b'Q',
@@ -70,7 +74,7 @@ impl Connection {
             &[READ_DEFAULTS.as_bytes(), b"\0"],
         );
         let mut parameters = BytesMut::new();
-        let mut defaults = Defaults::default();
+        let mut defaults = LoginDefaults::default();
         let mut cancel_key = Bytes::new();
         let mut last_row = Bytes::new();
         let mut report = None;
@@ -79,7 +83,9 @@ impl Connection {
         while readies < 3 {
             match read(&mut peer).await? {
                 (b'E', body) => return Err(server_error(&body)),
-                (b'S', body) if let Some(parsed) = Report::parse(&body) => report = Some(parsed),
+                (b'S', body) if let Some(parsed) = SessionStateReport::parse(&body) => {
+                    report = Some(parsed)
+                }
                 (b'S', body) if !body.starts_with(b"application_name\0") => {
                     put(&mut parameters, b'S', &[&body])
                 }
@@ -91,14 +97,14 @@ impl Connection {
             }
         }
         let [connections_max, account_digest, identity] = columns(&last_row)?;
-        Ok(Connection {
+        Ok(PostgresConnection {
             peer,
-            state: ServerState::new(init_query, report),
+            state: ServerSessionState::new(init_query, report),
             cancel_key,
-            welcome: Arc::new(Welcome {
+            welcome: Arc::new(LoginOutcome {
                 began,
                 account_digest: account_digest.to_vec(),
-                greeting: Greeting {
+                greeting: PostgresLoginState {
                     parameters: parameters.freeze(),
                     defaults: Arc::new(defaults),
                     identity: Bytes::copy_from_slice(identity),
@@ -106,12 +112,12 @@ impl Connection {
             }),
             connections_max: text(connections_max)
                 .parse()
-                .map_err(|_| Failure::Protocol("max_connections is no number"))?,
+                .map_err(|_| SessionError::Protocol("max_connections is no number"))?,
         })
     }
 }
 
-impl Pooled for Connection {
+impl PooledConnection for PostgresConnection {
     fn is_alive(&mut self) -> bool {
         self.peer.is_silent()
     }
@@ -121,17 +127,17 @@ impl Pooled for Connection {
     }
 }
 
-impl Drop for Connection {
+impl Drop for PostgresConnection {
     fn drop(&mut self) {
         self.peer.say_goodbye(b"X\0\0\0\x04");
     }
 }
 
-impl Server for Connection {
-    type Cache = Keys;
-    type Greeting = Greeting;
+impl ServerConnection for PostgresConnection {
+    type Cache = ScramKeyCache;
+    type Greeting = PostgresLoginState;
 
-    fn welcome(&self) -> &Arc<Welcome<Greeting>> {
+    fn welcome(&self) -> &Arc<LoginOutcome<PostgresLoginState>> {
         &self.welcome
     }
 
@@ -150,7 +156,7 @@ impl Server for Connection {
         loop {
             match read(&mut self.peer).await? {
                 (b'E', body) => return Err(server_error(&body)),
-                (b'S', _) => return Err(Failure::Protocol("a setting has changed")),
+                (b'S', _) => return Err(SessionError::Protocol("a setting has changed")),
                 (b'D', body) => is_same = columns(&body)? == [&self.welcome.account_digest[..]],
                 (b'Z', _) => return Ok(is_same),
                 _ => {}
@@ -158,8 +164,8 @@ impl Server for Connection {
         }
     }
 
-    fn plain_login(user: &str) -> Login {
-        Login {
+    fn plain_login(user: &str) -> PoolKey {
+        PoolKey {
             user: user.to_owned(),
             database: b"postgres".to_vec(),
             options: Vec::new(),
@@ -167,13 +173,13 @@ impl Server for Connection {
     }
 
     async fn connect(
-        shared: &Shared<Self>,
+        shared: &ProxyState<Self>,
         address: SocketAddr,
-        login: &Login,
+        login: &PoolKey,
         password: &str,
     ) -> Result<Self> {
         let began = Instant::now();
-        let mut peer = Peer::connect(address).await?;
+        let mut peer = BufferedConnection::connect(address).await?;
         put_untagged(&mut peer.buffers.output, &[&SSL_REQUEST.to_be_bytes()]);
         if *peer.read_exact(1).await? != *b"S" {
             return Err(std::io::Error::other("the server refuses TLS").into());
@@ -194,23 +200,27 @@ impl Server for Connection {
             ],
         );
         authenticate(&mut peer, &login.user, password.as_bytes()).await?;
-        Connection::initialize(peer, shared.config().init_query.clone(), began).await
+        PostgresConnection::initialize(peer, shared.config().init_query.clone(), began).await
     }
 
-    async fn serve(shared: &Shared<Self>, client: &Client, peer: &mut Peer) -> Result<()> {
+    async fn serve(
+        shared: &ProxyState<Self>,
+        client: &ConnectedClient,
+        peer: &mut BufferedConnection,
+    ) -> Result<()> {
         super::serve::serve(shared, client, peer).await
     }
 
-    fn report(peer: &mut Peer, failure: &Failure) {
+    fn report(peer: &mut BufferedConnection, failure: &SessionError) {
         put_error(&mut peer.buffers.output, "FATAL", failure);
     }
 }
 
-async fn authenticate(peer: &mut Peer, user: &str, password: &[u8]) -> Result<()> {
+async fn authenticate(peer: &mut BufferedConnection, user: &str, password: &[u8]) -> Result<()> {
     let mut scram = ScramSha256::new(password, ChannelBinding::unsupported());
     loop {
         let (tag, body) = read(peer).await?;
-        let mut fields = Fields(&body);
+        let mut fields = FieldCursor(&body);
         let output = &mut peer.buffers.output;
         match (tag, fields.u32_be()?) {
             (b'E', _) => return Err(server_error(&body)),
@@ -239,7 +249,11 @@ async fn authenticate(peer: &mut Peer, user: &str, password: &[u8]) -> Result<()
                 put(output, b'p', &[scram.message()]);
             }
             (b'R', auth::SASL_FINAL) => scram.finish(fields.0)?,
-            _ => return Err(Failure::Unsupported("the server's authentication method")),
+            _ => {
+                return Err(SessionError::Unsupported(
+                    "the server's authentication method",
+                ));
+            }
         }
     }
 }

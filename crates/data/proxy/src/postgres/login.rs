@@ -6,44 +6,44 @@ use bytes::{BufMut, Bytes, BytesMut};
 use postgres_protocol::authentication::md5_hash;
 use subtle::ConstantTimeEq;
 
-use super::Connection;
+use super::PostgresConnection;
 use super::message::{
     self, CANCEL_REQUEST, GSS_REQUEST, SSL_REQUEST, VERSION_3, auth, put, put_untagged,
 };
-use super::scram::Exchange;
-use crate::failure::{Failure, Result};
-use crate::fields::{Fields, text};
-use crate::host::PasswordMethod;
-use crate::peer::Peer;
-use crate::pool::Login;
-use crate::shared::Shared;
+use super::scram::ScramExchange;
+use crate::buffered_connection::BufferedConnection;
+use crate::field_cursor::{FieldCursor, text};
+use crate::host_services::PasswordMethod;
+use crate::pool::PoolKey;
+use crate::proxy_state::ProxyState;
+use crate::session_error::{Result, SessionError};
 
 /// Maximum size of a startup packet, as in PostgreSQL.
 const STARTUP_BYTES_MAX: usize = 10_000;
 const TLS_HANDSHAKE: u8 = 0x16;
 
-pub(super) struct Startup {
-    pub(super) login: Login,
+pub(super) struct StartupParameters {
+    pub(super) login: PoolKey,
     /// The client's `application_name`. It is not part of the pooling key, because many clients put their host or PID in it.
     pub(super) application: String,
 }
 
 /// Handles a client's startup and authentication. None if the client only sent a cancel request.
 pub(super) async fn log_in(
-    shared: &Shared<Connection>,
-    peer: &mut Peer,
-) -> Result<Option<Startup>> {
+    shared: &ProxyState<PostgresConnection>,
+    peer: &mut BufferedConnection,
+) -> Result<Option<StartupParameters>> {
     peer.fill().await?;
     if peer.buffers.input.first() == Some(&TLS_HANDSHAKE) {
         peer.accept_tls(shared.host.acceptor().await).await?;
     }
     loop {
-        let length = Fields(&peer.read_exact(4).await?).u32_be()? as usize;
+        let length = FieldCursor(&peer.read_exact(4).await?).u32_be()? as usize;
         if !(8..=STARTUP_BYTES_MAX).contains(&length) {
-            return Err(Failure::Protocol("this is not PostgreSQL's protocol"));
+            return Err(SessionError::Protocol("this is not PostgreSQL's protocol"));
         }
         let body = peer.read_exact(length - 4).await?;
-        let mut fields = Fields(&body);
+        let mut fields = FieldCursor(&body);
         match fields.u32_be()? {
             SSL_REQUEST if !peer.is_encrypted => {
                 peer.buffers.output.put_u8(b'S');
@@ -65,7 +65,7 @@ pub(super) async fn log_in(
     }
 }
 
-async fn cancel(shared: &Shared<Connection>, id: u32, secret: u32) {
+async fn cancel(shared: &ProxyState<PostgresConnection>, id: u32, secret: u32) {
     if let Some(client) = shared
         .clients
         .find(id)
@@ -83,11 +83,11 @@ async fn cancel(shared: &Shared<Connection>, id: u32, secret: u32) {
 
 pub(super) fn parse_startup(
     version: u32,
-    mut fields: Fields<'_>,
+    mut fields: FieldCursor<'_>,
     output: &mut BytesMut,
-) -> Result<Startup> {
+) -> Result<StartupParameters> {
     if version >> 16 != 3 {
-        return Err(Failure::Unsupported("this version of the protocol"));
+        return Err(SessionError::Unsupported("this version of the protocol"));
     }
     let mut parameters = BTreeMap::new();
     let mut extensions = Vec::new();
@@ -112,7 +112,7 @@ pub(super) fn parse_startup(
     }
     let mut take = |name: &'static str| parameters.remove(name.as_bytes()).unwrap_or_default();
     if !matches!(take("replication"), b"" | b"0" | b"false" | b"off" | b"no") {
-        return Err(Failure::Unsupported("replication connections"));
+        return Err(SessionError::Unsupported("replication connections"));
     }
     let user = text(take("user"));
     let database = take("database").to_vec();
@@ -121,8 +121,8 @@ pub(super) fn parse_startup(
         .into_iter()
         .flat_map(|(name, value)| [name, b"\0", value, b"\0"].concat())
         .collect();
-    Ok(Startup {
-        login: Login {
+    Ok(StartupParameters {
+        login: PoolKey {
             user,
             database,
             options,
@@ -131,15 +131,19 @@ pub(super) fn parse_startup(
     })
 }
 
-async fn challenge(peer: &mut Peer, code: u32, data: &[u8]) -> Result<Bytes> {
+async fn challenge(peer: &mut BufferedConnection, code: u32, data: &[u8]) -> Result<Bytes> {
     put(&mut peer.buffers.output, b'R', &[&code.to_be_bytes(), data]);
     match message::read(peer).await? {
         (b'p', response) => Ok(response),
-        _ => Err(Failure::Protocol("a password was expected")),
+        _ => Err(SessionError::Protocol("a password was expected")),
     }
 }
 
-async fn authenticate(shared: &Shared<Connection>, peer: &mut Peer, user: &str) -> Result<()> {
+async fn authenticate(
+    shared: &ProxyState<PostgresConnection>,
+    peer: &mut BufferedConnection,
+    user: &str,
+) -> Result<()> {
     match shared.method(user, peer).await? {
         PasswordMethod::Token => {
             shared.check_token(user, &challenge(peer, auth::CLEARTEXT, b"").await?)?
@@ -147,7 +151,7 @@ async fn authenticate(shared: &Shared<Connection>, peer: &mut Peer, user: &str) 
         PasswordMethod::Md5 => {
             let salt: [u8; 4] = rand::random();
             let response = challenge(peer, auth::MD5, &salt).await?;
-            let given = Fields(&response).string()?;
+            let given = FieldCursor(&response).string()?;
             let check = |password: &str| {
                 bool::from(
                     md5_hash(user.as_bytes(), password.as_bytes(), salt)
@@ -160,11 +164,11 @@ async fn authenticate(shared: &Shared<Connection>, peer: &mut Peer, user: &str) 
         }
         PasswordMethod::Default => {
             let first = challenge(peer, auth::SASL, b"SCRAM-SHA-256\0\0").await?;
-            let mut fields = Fields(&first);
+            let mut fields = FieldCursor(&first);
             let keys = &shared.cache;
             let _mechanism = fields.string()?;
             let _length = fields.u32_be()?;
-            let exchange = Exchange::begin(keys, &text(fields.0))?;
+            let exchange = ScramExchange::begin(keys, &text(fields.0))?;
             let last =
                 text(&challenge(peer, auth::SASL_CONTINUE, exchange.challenge.as_bytes()).await?);
             let signature = shared

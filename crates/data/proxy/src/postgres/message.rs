@@ -2,9 +2,9 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use crate::failure::{Failure, Result};
-use crate::fields::{Fields, text};
-use crate::peer::{LOGIN_BYTES_MAX, Peer};
+use crate::buffered_connection::{BufferedConnection, LOGIN_BYTES_MAX};
+use crate::field_cursor::{FieldCursor, text};
+use crate::session_error::{Result, SessionError};
 
 pub(super) const VERSION_3: u32 = 3 << 16;
 pub(super) const CANCEL_REQUEST: u32 = 80_877_102;
@@ -22,22 +22,22 @@ pub(super) mod auth {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Message<'a> {
+pub(super) struct PostgresMessage<'a> {
     pub(super) tag: u8,
     pub(super) body: &'a [u8],
     pub(super) whole: &'a [u8],
 }
 
 /// The first message of the input, once it is complete.
-pub(super) fn peek(input: &[u8], bytes_max: usize) -> Result<Option<Message<'_>>> {
+pub(super) fn peek(input: &[u8], bytes_max: usize) -> Result<Option<PostgresMessage<'_>>> {
     let Some(&[tag, ref length @ ..]) = input.first_chunk::<5>() else {
         return Ok(None);
     };
     let length = u32::from_be_bytes(*length) as usize;
     if !(4..=bytes_max).contains(&length) {
-        return Err(Failure::Protocol("its length is out of bounds"));
+        return Err(SessionError::Protocol("its length is out of bounds"));
     }
-    Ok(input.get(..=length).map(|whole| Message {
+    Ok(input.get(..=length).map(|whole| PostgresMessage {
         tag,
         body: &whole[5..],
         whole,
@@ -45,7 +45,7 @@ pub(super) fn peek(input: &[u8], bytes_max: usize) -> Result<Option<Message<'_>>
 }
 
 /// The next message of a login.
-pub(super) async fn read(peer: &mut Peer) -> Result<(u8, Bytes)> {
+pub(super) async fn read(peer: &mut BufferedConnection) -> Result<(u8, Bytes)> {
     loop {
         if let Some(message) = peek(&peer.buffers.input, LOGIN_BYTES_MAX)? {
             let read = (message.tag, Bytes::copy_from_slice(message.body));
@@ -66,7 +66,7 @@ pub(super) fn put_untagged(output: &mut BytesMut, parts: &[&[u8]]) {
     parts.iter().for_each(|part| output.extend_from_slice(part));
 }
 
-pub(super) fn put_error(output: &mut BytesMut, severity: &str, failure: &Failure) {
+pub(super) fn put_error(output: &mut BytesMut, severity: &str, failure: &SessionError) {
     let fields = format!(
         "S{severity}\0V{severity}\0C{}\0M{failure}\0\0",
         failure.codes().0
@@ -75,7 +75,7 @@ pub(super) fn put_error(output: &mut BytesMut, severity: &str, failure: &Failure
 }
 
 /// An ErrorResponse for a client that has sent nothing yet.
-pub(crate) fn refusal(failure: &Failure) -> BytesMut {
+pub(crate) fn refusal(failure: &SessionError) -> BytesMut {
     let mut output = BytesMut::new();
     put_error(&mut output, "FATAL", failure);
     output
@@ -88,8 +88,8 @@ pub(super) fn error_field(body: &[u8], code: u8) -> &[u8] {
         .unwrap_or_default()
 }
 
-pub(super) fn server_error(body: &[u8]) -> Failure {
-    Failure::Server {
+pub(super) fn server_error(body: &[u8]) -> SessionError {
+    SessionError::Server {
         state: text(error_field(body, b'C')),
         number: 0,
         message: text(error_field(body, b'M')),
@@ -98,7 +98,7 @@ pub(super) fn server_error(body: &[u8]) -> Failure {
 
 /// The columns of a DataRow that has no NULL.
 pub(super) fn columns<const N: usize>(body: &[u8]) -> Result<[&[u8]; N]> {
-    let mut fields = Fields(body);
+    let mut fields = FieldCursor(body);
     let mut columns = [&[][..]; N];
     fields.bytes(2)?;
     for column in &mut columns {

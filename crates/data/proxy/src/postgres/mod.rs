@@ -1,20 +1,20 @@
 //! PostgreSQL's protocol. Clients may pipeline, so a core without I/O (`session`) tracks the responses that are due.
 
 mod connection;
-mod defaults;
-mod effects;
 mod login;
+mod login_defaults;
 mod message;
-mod report;
+mod query_effects;
 mod requests;
 mod responses;
 mod scram;
 mod serve;
 mod session;
+mod session_report;
 mod settings;
 mod statements;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use connection::Connection;
+pub(crate) use connection::PostgresConnection;
 pub(crate) use message::refusal;

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 
-use super::effects::Effects;
-use super::message::{Message, put};
-use super::session::{Attached, Due};
-use super::statements::{Statement, next_serial};
-use crate::config::Protocol;
-use crate::failure::{Failure, Result};
-use crate::fields::Fields;
-use crate::lexer::LoneCall;
+use super::message::{PostgresMessage, put};
+use super::query_effects::PostgresQueryEffects;
+use super::session::{AttachedSession, ExpectedResponse};
+use super::statements::{PostgresPreparedStatement, next_serial};
+use crate::config::WireProtocol;
+use crate::field_cursor::FieldCursor;
+use crate::lexer::SingleFunctionQuery;
+use crate::session_error::{Result, SessionError};
 
 const SERVER_STATEMENTS_MAX: usize = 500;
 /// Maximum outstanding responses. Socket backpressure does not bound them, because after an error the server discards messages
@@ -25,41 +25,43 @@ const CHANGED_TEXT: &[u8] = b"SERROR\0VERROR\0C0A000\0MRDS Proxy cannot prepare 
 standard_conforming_strings has changed.\0RRevalidateCachedQuery\0\0";
 
 /// The state of a client's prepared statement on its server connection.
-enum Prepared {
+enum PreparedStatementState {
     Absent,
     /// It has been parsed again and the server has yet to describe it, or it is about to be refused.
     Checking,
-    Ready(Arc<Statement>),
+    Ready(Arc<PostgresPreparedStatement>),
 }
 
-impl Attached<'_> {
+impl AttachedSession<'_> {
     /// Handles a client's message. False if it must be handled again, once its statement has been checked.
     pub(super) fn on_request(
         &mut self,
-        message: Message<'_>,
+        message: PostgresMessage<'_>,
         output: &mut BytesMut,
     ) -> Result<bool> {
         if self.progress.due.len() > DUE_MAX {
-            return Err(Failure::Unsupported("so long a pipeline"));
+            return Err(SessionError::Unsupported("so long a pipeline"));
         }
         self.progress.has_begun = true;
         self.progress.is_unsynced |= matches!(message.tag, b'P' | b'B' | b'D' | b'C' | b'E');
         if let Some(error) = self.progress.refusal.take() {
             put(output, b'D', &[b"S", NO_STATEMENT, b"\0"]);
-            self.progress.due.push_back(Due::Refusal(error));
+            self.progress
+                .due
+                .push_back(ExpectedResponse::Refusal(error));
             return Ok(true);
         }
-        let mut fields = Fields(message.body);
+        let mut fields = FieldCursor(message.body);
         match message.tag {
             b'B' => {
                 let portal = fields.string()?;
                 match self.prepared(fields.string()?, output) {
-                    Prepared::Checking => return Ok(false),
-                    Prepared::Absent => {
+                    PreparedStatementState::Checking => return Ok(false),
+                    PreparedStatementState::Absent => {
                         self.note_opaque();
                         output.extend_from_slice(message.whole);
                     }
-                    Prepared::Ready(statement) => {
+                    PreparedStatementState::Ready(statement) => {
                         let statement = self.statement_to_bind(statement, output)?;
                         self.note(&statement.effects, output);
                         put(
@@ -71,9 +73,9 @@ impl Attached<'_> {
                 }
             }
             b'D' if fields.byte()? == b'S' => match self.prepared(fields.string()?, output) {
-                Prepared::Checking => return Ok(false),
-                Prepared::Absent => output.extend_from_slice(message.whole),
-                Prepared::Ready(statement) => {
+                PreparedStatementState::Checking => return Ok(false),
+                PreparedStatementState::Absent => output.extend_from_slice(message.whole),
+                PreparedStatementState::Ready(statement) => {
                     if statement.digest.is_none() && statement.description.get().is_none() {
                         self.close(NO_STATEMENT, output);
                         self.describe(&statement, false, output);
@@ -87,8 +89,12 @@ impl Attached<'_> {
     }
 
     /// Handles a message that uses no prepared statement.
-    fn on_other_request(&mut self, message: Message<'_>, output: &mut BytesMut) -> Result<()> {
-        let mut fields = Fields(message.body);
+    fn on_other_request(
+        &mut self,
+        message: PostgresMessage<'_>,
+        output: &mut BytesMut,
+    ) -> Result<()> {
+        let mut fields = FieldCursor(message.body);
         if matches!(message.tag, b'Q' | b'F')
             && self.progress.is_unsynced
             && !self.progress.is_copying
@@ -99,11 +105,11 @@ impl Attached<'_> {
         match message.tag {
             b'Q' => {
                 let sql = fields.string()?;
-                let effects = Effects::of(sql);
+                let effects = PostgresQueryEffects::of(sql);
                 let replaced = self.with_carried_lastval(&effects, sql);
                 self.note(&effects, output);
                 self.session.statements.remove(b"");
-                self.end_batch(Due::Query);
+                self.end_batch(ExpectedResponse::Query);
                 if let Some(sql) = replaced {
                     put(output, b'Q', &[&sql, b"\0"]);
                     return Ok(());
@@ -112,12 +118,16 @@ impl Attached<'_> {
             b'P' => {
                 let name = fields.string()?;
                 if self.is_taken(name) {
-                    self.stand_in(name, output);
-                    self.progress.due.push_back(Due::Hidden);
+                    self.prepare_placeholder(name, output);
+                    self.progress.due.push_back(ExpectedResponse::Hidden);
                     output.extend_from_slice(message.whole);
                     return Ok(());
                 }
-                let statement = Arc::new(Statement::new(name, fields.0, &self.session.settings)?);
+                let statement = Arc::new(PostgresPreparedStatement::new(
+                    name,
+                    fields.0,
+                    &self.session.settings,
+                )?);
                 self.session.statements.insert(name, statement.clone())?;
                 self.progress.unconfirmed.extend(statement.digest);
                 self.parse(statement.clone(), Some(name.to_vec()), output);
@@ -139,14 +149,14 @@ impl Attached<'_> {
                     self.progress.sent_in_batch.remove(&digest);
                     self.close(&digest, output);
                 }
-                self.progress.due.push_back(Due::Close(
+                self.progress.due.push_back(ExpectedResponse::Close(
                     closed.map(|statement| (name.to_vec(), statement)),
                 ));
             }
-            b'S' => self.end_batch(Due::Sync),
+            b'S' => self.end_batch(ExpectedResponse::Sync),
             b'F' => {
                 self.note_opaque();
-                self.end_batch(Due::Query);
+                self.end_batch(ExpectedResponse::Query);
             }
             b'c' | b'f' => self.end_copy(),
             b'D' | b'E' | b'H' | b'd' => {}
@@ -154,7 +164,7 @@ impl Attached<'_> {
                 self.progress.is_closed = true;
                 return Ok(());
             }
-            _ => return Err(Failure::Protocol("its type is unknown")),
+            _ => return Err(SessionError::Protocol("its type is unknown")),
         }
         output.extend_from_slice(message.whole);
         Ok(())
@@ -173,25 +183,25 @@ impl Attached<'_> {
 
     /// Prepares an empty statement under the client's own name, for a request that the server must find it for. An empty statement
     /// parses even in a failed transaction.
-    fn stand_in(&mut self, name: &[u8], output: &mut BytesMut) {
+    fn prepare_placeholder(&mut self, name: &[u8], output: &mut BytesMut) {
         self.close(name, output);
         put(output, b'P', &[name, b"\0\0\0\0"]);
-        self.progress.due.push_back(Due::Hidden);
+        self.progress.due.push_back(ExpectedResponse::Hidden);
         self.progress.stand_ins += 1;
     }
 
     /// The statement itself, or the one that is parsed in its place to carry `lastval()`.
     fn statement_to_bind(
         &mut self,
-        statement: Arc<Statement>,
+        statement: Arc<PostgresPreparedStatement>,
         output: &mut BytesMut,
-    ) -> Result<Arc<Statement>> {
-        let mut definition = Fields(&statement.definition);
+    ) -> Result<Arc<PostgresPreparedStatement>> {
+        let mut definition = FieldCursor(&statement.definition);
         if statement.effects.is_lastval
             && let Some(sql) = self.with_carried_lastval(&statement.effects, definition.string()?)
         {
             let definition = [&sql[..], b"\0", definition.0].concat();
-            let carrying = Arc::new(Statement::new(
+            let carrying = Arc::new(PostgresPreparedStatement::new(
                 CARRIES_LASTVAL,
                 &definition,
                 &self.session.settings,
@@ -203,15 +213,15 @@ impl Attached<'_> {
     }
 
     /// Answers `SELECT lastval()` with the value of an earlier connection, if this one cannot have its own.
-    fn with_carried_lastval(&self, effects: &Effects, sql: &[u8]) -> Option<Vec<u8>> {
+    fn with_carried_lastval(&self, effects: &PostgresQueryEffects, sql: &[u8]) -> Option<Vec<u8>> {
         if !effects.is_lastval || self.server.has_lastval || self.progress.has_run {
             return None;
         }
         let value = format!("'{}'::pg_catalog.int8", self.session.lastval?);
-        Some(LoneCall::of("lastval", sql, Protocol::Postgres)?.replaced(&value))
+        Some(SingleFunctionQuery::of("lastval", sql, WireProtocol::Postgres)?.replaced(&value))
     }
 
-    fn end_batch(&mut self, due: Due) {
+    fn end_batch(&mut self, due: ExpectedResponse) {
         self.progress.due.push_back(due);
         self.progress.is_unsynced = false;
         self.progress.sent_in_batch.clear();
@@ -220,20 +230,20 @@ impl Attached<'_> {
     /// Ends a COPY FROM STDIN, and stops expecting replies to the Syncs sent during it, which the server ignores.
     fn end_copy(&mut self) {
         let progress = &mut self.progress;
-        while progress.is_copying && matches!(progress.due.back(), Some(Due::Sync)) {
+        while progress.is_copying && matches!(progress.due.back(), Some(ExpectedResponse::Sync)) {
             progress.due.pop_back();
-            progress.is_unsynced = !matches!(progress.due.back(), Some(Due::Query));
+            progress.is_unsynced = !matches!(progress.due.back(), Some(ExpectedResponse::Query));
         }
     }
 
     /// Looks up the client's prepared statement of this name, and first prepares it on the server connection if that lacks it.
-    fn prepared(&mut self, name: &[u8], output: &mut BytesMut) -> Prepared {
+    fn prepared(&mut self, name: &[u8], output: &mut BytesMut) -> PreparedStatementState {
         let Some(statement) = self.session.statements.get(name) else {
             if name.is_empty() {
                 // This client has no unnamed prepared statement. Close the server's, which the proxy may have left.
                 self.close(name, output);
             }
-            return Prepared::Absent;
+            return PreparedStatementState::Absent;
         };
         let is_there = statement.digest.map_or(self.server.has_unnamed, |digest| {
             self.server
@@ -244,32 +254,42 @@ impl Attached<'_> {
                 || self.progress.unconfirmed.contains(&digest)
         });
         if is_there {
-            return Prepared::Ready(statement);
+            return PreparedStatementState::Ready(statement);
         }
         if statement.is_misread_under(&self.session.settings) {
             self.progress.refusal = Some(CHANGED_TEXT);
-            return Prepared::Checking;
+            return PreparedStatementState::Checking;
         }
         self.parse(statement.clone(), None, output);
         if statement.description.get().is_none() {
-            return Prepared::Ready(statement);
+            return PreparedStatementState::Ready(statement);
         }
         // The tables may have changed since the client prepared it, and the client would misread other columns.
         self.describe(&statement, true, output);
         put(output, b'H', &[]);
-        Prepared::Checking
+        PreparedStatementState::Checking
     }
 
-    fn describe(&mut self, statement: &Arc<Statement>, is_check: bool, output: &mut BytesMut) {
+    fn describe(
+        &mut self,
+        statement: &Arc<PostgresPreparedStatement>,
+        is_check: bool,
+        output: &mut BytesMut,
+    ) {
         put(output, b'D', &[b"S", statement.server_name(), b"\0"]);
-        self.progress.due.push_back(Due::Description {
+        self.progress.due.push_back(ExpectedResponse::Description {
             statement: statement.clone(),
             parameters: Vec::new(),
             is_check,
         });
     }
 
-    fn parse(&mut self, statement: Arc<Statement>, name: Option<Vec<u8>>, output: &mut BytesMut) {
+    fn parse(
+        &mut self,
+        statement: Arc<PostgresPreparedStatement>,
+        name: Option<Vec<u8>>,
+        output: &mut BytesMut,
+    ) {
         match statement.digest {
             Some(digest) => {
                 self.server.statements.pop(&digest);
@@ -286,7 +306,7 @@ impl Attached<'_> {
         }
         let (sql, types) = statement.parts();
         put(output, b'P', &[statement.server_name(), b"\0", sql, types]);
-        self.progress.due.push_back(Due::Parse {
+        self.progress.due.push_back(ExpectedResponse::Parse {
             statement,
             serial: next_serial(),
             name,
@@ -295,7 +315,7 @@ impl Attached<'_> {
 
     fn close(&mut self, name: &[u8], output: &mut BytesMut) {
         put(output, b'C', &[b"S", name, b"\0"]);
-        self.progress.due.push_back(Due::Hidden);
+        self.progress.due.push_back(ExpectedResponse::Hidden);
     }
 
     /// Records that the server is about to run a statement whose SQL the proxy does not know. Outside a transaction block, such a
@@ -306,7 +326,7 @@ impl Attached<'_> {
     }
 
     /// Updates the tracked session and transaction state for a statement that is about to run.
-    fn note(&mut self, effects: &Effects, output: &mut BytesMut) {
+    fn note(&mut self, effects: &PostgresQueryEffects, output: &mut BytesMut) {
         let progress = &mut *self.progress;
         let session = &mut *self.session;
         progress.in_block = (progress.in_block || effects.begins) && !effects.ends;
@@ -330,7 +350,7 @@ impl Attached<'_> {
             if let Some(statement) = self.session.statements.remove(name) {
                 self.server.forget(&statement);
                 self.close(statement.server_name(), output);
-                self.stand_in(name, output);
+                self.prepare_placeholder(name, output);
             }
         }
     }

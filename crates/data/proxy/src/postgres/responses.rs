@@ -4,24 +4,24 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 
-use super::message::{Message, columns, error_field, put, server_error};
-use super::report::{Lastval, Report};
-use super::session::{Attached, Due};
+use super::message::{PostgresMessage, columns, error_field, put, server_error};
+use super::session::{AttachedSession, ExpectedResponse};
+use super::session_report::{Lastval, SessionStateReport};
 use super::settings::{PIN, TEMPORARY_SCHEMA};
-use super::statements::{Description, result_columns};
-use crate::failure::{Failure, Result};
-use crate::fields::text;
+use super::statements::{StatementDescription, result_columns};
+use crate::field_cursor::text;
+use crate::session_error::{Result, SessionError};
 
-const UNEXPECTED: Failure = Failure::Protocol("the server's response was not expected");
+const UNEXPECTED: SessionError = SessionError::Protocol("the server's response was not expected");
 /// The server's own error for a changed result. Drivers know it by its routine, and prepare the statement again.
 const CHANGED_RESULT: &[u8] =
     b"SERROR\0VERROR\0C0A000\0Mcached plan must not change result type\0RRevalidateCachedQuery\0\0";
 
-impl Attached<'_> {
+impl AttachedSession<'_> {
     /// Handles a server's message. True if it is forwarded to the client.
     pub(super) fn on_response(
         &mut self,
-        message: Message<'_>,
+        message: PostgresMessage<'_>,
         to_client: &mut BytesMut,
     ) -> Result<bool> {
         let progress = &mut *self.progress;
@@ -33,26 +33,29 @@ impl Attached<'_> {
             return Ok(progress.is_closed);
         }
         if message.tag == b'S'
-            && let Some(report) = Report::parse(message.body)
+            && let Some(report) = SessionStateReport::parse(message.body)
         {
             self.on_report(report);
             return Ok(false);
         }
         match (progress.due.front(), message.tag) {
-            (Some(Due::Restoration | Due::Discard), b'E') => {
+            (Some(ExpectedResponse::Restoration | ExpectedResponse::Discard), b'E') => {
                 return Err(server_error(message.body));
             }
-            (Some(Due::Restoration), b'Z') | (Some(Due::Discard), b'C') => {
+            (Some(ExpectedResponse::Restoration), b'Z')
+            | (Some(ExpectedResponse::Discard), b'C') => {
                 progress.due.pop_front();
                 return Ok(false);
             }
-            (Some(Due::Restoration | Due::Discard), _) => return Ok(false),
-            (Some(Due::Inspection), _) => return self.on_inspection(message),
-            (Some(Due::Description { .. }), b't' | b'T' | b'n') => {
+            (Some(ExpectedResponse::Restoration | ExpectedResponse::Discard), _) => {
+                return Ok(false);
+            }
+            (Some(ExpectedResponse::Inspection), _) => return self.on_inspection(message),
+            (Some(ExpectedResponse::Description { .. }), b't' | b'T' | b'n') => {
                 self.on_description(message)?;
                 return Ok(false);
             }
-            (Some(Due::Refusal(error)), b'E') => {
+            (Some(ExpectedResponse::Refusal(error)), b'E') => {
                 put(to_client, b'E', &[error]);
                 return Ok(false);
             }
@@ -74,12 +77,12 @@ impl Attached<'_> {
         Ok(true)
     }
 
-    fn on_report(&mut self, report: Report) {
+    fn on_report(&mut self, report: SessionStateReport) {
         let before = self.server.report.replace(report).unwrap_or_default();
         let progress = &mut *self.progress;
         if matches!(
             progress.due.front(),
-            Some(Due::Restoration | Due::Inspection)
+            Some(ExpectedResponse::Restoration | ExpectedResponse::Inspection)
         ) {
             return;
         }
@@ -100,9 +103,9 @@ impl Attached<'_> {
         }
     }
 
-    fn on_description(&mut self, message: Message<'_>) -> Result<()> {
+    fn on_description(&mut self, message: PostgresMessage<'_>) -> Result<()> {
         let progress = &mut *self.progress;
-        let Some(Due::Description {
+        let Some(ExpectedResponse::Description {
             statement,
             parameters,
             is_check,
@@ -118,7 +121,7 @@ impl Attached<'_> {
             b'T' => result_columns(message.body)?,
             _ => Vec::new(),
         };
-        let known = statement.description.get_or_init(|| Description {
+        let known = statement.description.get_or_init(|| StatementDescription {
             parameters: std::mem::take(parameters),
             columns: columns.clone(),
         });
@@ -135,7 +138,7 @@ impl Attached<'_> {
 
     fn on_completion(&mut self) -> Result<bool> {
         match self.progress.due.pop_front() {
-            Some(Due::Parse {
+            Some(ExpectedResponse::Parse {
                 statement,
                 serial,
                 name,
@@ -150,8 +153,8 @@ impl Attached<'_> {
                 }
                 Ok(name.is_some())
             }
-            Some(Due::Close(_)) => Ok(true),
-            Some(Due::Hidden) => Ok(false),
+            Some(ExpectedResponse::Close(_)) => Ok(true),
+            Some(ExpectedResponse::Hidden) => Ok(false),
             _ => Err(UNEXPECTED),
         }
     }
@@ -163,7 +166,7 @@ impl Attached<'_> {
         let end = progress.next_ready().ok_or(UNEXPECTED)?;
         for skipped in progress.due.drain(..=end).rev() {
             match skipped {
-                Due::Parse {
+                ExpectedResponse::Parse {
                     statement, name, ..
                 } => {
                     self.server.forget(&statement);
@@ -178,12 +181,14 @@ impl Attached<'_> {
                         statements.remove(&name);
                     }
                 }
-                Due::Description {
+                ExpectedResponse::Description {
                     statement,
                     is_check: true,
                     ..
                 } => self.server.forget(&statement),
-                Due::Close(Some((name, statement))) if statements.get(&name).is_none() => {
+                ExpectedResponse::Close(Some((name, statement)))
+                    if statements.get(&name).is_none() =>
+                {
                     statements.insert(&name, statement)?
                 }
                 _ => {}
@@ -196,7 +201,7 @@ impl Attached<'_> {
         Ok(())
     }
 
-    fn on_inspection(&mut self, message: Message<'_>) -> Result<bool> {
+    fn on_inspection(&mut self, message: PostgresMessage<'_>) -> Result<bool> {
         let progress = &mut *self.progress;
         match message.tag {
             b'D' => {

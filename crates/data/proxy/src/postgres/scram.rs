@@ -8,27 +8,27 @@ use base64::prelude::{BASE64_STANDARD as BASE64, Engine};
 use ring::{digest, hmac, pbkdf2};
 use subtle::ConstantTimeEq;
 
-use crate::failure::{Failure, Result};
+use crate::session_error::{Result, SessionError};
 
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(4_096).expect("it is not zero");
-const MALFORMED: Failure = Failure::Protocol("malformed SCRAM message");
+const MALFORMED: SessionError = SessionError::Protocol("malformed SCRAM message");
 
 /// Each user's password with its derived key: the derivation takes milliseconds.
-pub(crate) struct Keys {
+pub(crate) struct ScramKeyCache {
     salt: [u8; 16],
     by_user: Mutex<HashMap<String, (String, [u8; 32])>>,
 }
 
-impl Default for Keys {
-    fn default() -> Keys {
-        Keys {
+impl Default for ScramKeyCache {
+    fn default() -> ScramKeyCache {
+        ScramKeyCache {
             salt: rand::random(),
             by_user: Mutex::default(),
         }
     }
 }
 
-impl Keys {
+impl ScramKeyCache {
     pub(super) fn salted(&self, user: &str, password: &str) -> [u8; 32] {
         let mut by_user = self.by_user.lock().expect("no holder of the lock panics");
         if let Some((_, key)) = by_user.get(user).filter(|(known, _)| known == password) {
@@ -49,7 +49,7 @@ impl Keys {
     }
 }
 
-pub(super) struct Exchange {
+pub(super) struct ScramExchange {
     client_first: String,
     pub(super) challenge: String,
     /// The expected text of the client's final SCRAM message, without its proof.
@@ -60,8 +60,8 @@ fn sign(key: &[u8], text: &str) -> hmac::Tag {
     hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes())
 }
 
-impl Exchange {
-    pub(super) fn begin(keys: &Keys, first: &str) -> Result<Exchange> {
+impl ScramExchange {
+    pub(super) fn begin(keys: &ScramKeyCache, first: &str) -> Result<ScramExchange> {
         let (header, bare) = first
             .split_at_checked(3)
             .filter(|(header, _)| matches!(*header, "n,," | "y,,"))
@@ -71,7 +71,7 @@ impl Exchange {
             .find_map(|part| part.strip_prefix("r="))
             .ok_or(MALFORMED)?;
         let nonce = format!("{theirs}{}", BASE64.encode(rand::random::<[u8; 18]>()));
-        Ok(Exchange {
+        Ok(ScramExchange {
             client_first: bare.to_owned(),
             challenge: format!("r={nonce},s={},i={ITERATIONS}", BASE64.encode(keys.salt)),
             expected: format!("c={},r={nonce}", BASE64.encode(header)),

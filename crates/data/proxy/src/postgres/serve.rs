@@ -9,26 +9,26 @@ use std::time::Duration;
 use bytes::Buf;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::Connection;
-use super::connection::Greeting;
+use super::PostgresConnection;
+use super::connection::PostgresLoginState;
 use super::login::log_in;
 use super::message::{peek, put, put_error};
-use super::session::{Attached, Phase, Progress, Session, next_request};
-use crate::admission::Welcome;
-use crate::failure::{Failure, Result};
-use crate::peer::{BACKLOG_BYTES, MESSAGE_BYTES_MAX, Peer};
-use crate::pool::{Lease, Login, ServerStatus};
-use crate::registry::Client;
-use crate::shared::{LOGIN_WITHIN, Server, Shared};
+use super::session::{AttachedSession, PostgresSession, ProtocolState, SessionPhase, next_request};
+use crate::buffered_connection::{BACKLOG_BYTES, BufferedConnection, MESSAGE_BYTES_MAX};
+use crate::client_registry::ConnectedClient;
+use crate::pool::{ConnectionLease, PoolKey, ServerStatus};
+use crate::proxy_state::{LOGIN_WITHIN, ProxyState, ServerConnection};
+use crate::server_login::LoginOutcome;
+use crate::session_error::{Result, SessionError};
 
 /// While a server drains, a pinned session gets this long to unpin. Many pins are short, such as the held cursor of Django's
 /// `iterator()`.
 const PIN_GRACE: Duration = Duration::from_millis(300);
 
 pub(super) async fn serve(
-    shared: &Shared<Connection>,
-    client: &Client,
-    peer: &mut Peer,
+    shared: &ProxyState<PostgresConnection>,
+    client: &ConnectedClient,
+    peer: &mut BufferedConnection,
 ) -> Result<()> {
     let Some((mut login, welcome, mut session)) = Box::pin(greet(shared, client, peer)).await?
     else {
@@ -49,7 +49,7 @@ pub(super) async fn serve(
             .borrow(client, peer, &login, &welcome, last_lease)
             .await
         {
-            Err(Failure::Canceled) => {
+            Err(SessionError::Canceled) => {
                 cancel_batch(peer, idle_max).await?;
                 continue;
             }
@@ -70,9 +70,9 @@ pub(super) async fn serve(
         }
         last_lease = lease.number;
         client.attach((lease.server.address, lease.connection().cancel_key.clone()));
-        let mut progress = Progress::default();
+        let mut progress = ProtocolState::default();
         let connection = lease.connection();
-        Attached {
+        AttachedSession {
             session: &mut session,
             server: &mut connection.state,
             progress: &mut progress,
@@ -94,15 +94,15 @@ pub(super) async fn serve(
             }
             other => other?,
         };
-        if client.detach() && phase == Phase::Done && progress.is_reusable() {
+        if client.detach() && phase == SessionPhase::Done && progress.is_reusable() {
             lease.connection().peer.shrink();
             lease.release();
             continue;
         }
         drop(lease);
         match (phase, progress.loss()) {
-            (Phase::Closed, _) => return Ok(peer.close().await?),
-            (Phase::Done, _) | (_, None) => {}
+            (SessionPhase::Closed, _) => return Ok(peer.close().await?),
+            (SessionPhase::Done, _) | (_, None) => {}
             (_, Some(failure)) => return fail(peer, &progress, failure, idle_max).await,
         }
     }
@@ -110,12 +110,12 @@ pub(super) async fn serve(
 
 /// The login with which a client must go on, if a connection of its present one had another welcome than the client.
 fn other_login(
-    own: &Welcome<Greeting>,
-    login: &Login,
-    later: &Welcome<Greeting>,
-) -> Result<Option<Login>> {
+    own: &LoginOutcome<PostgresLoginState>,
+    login: &PoolKey,
+    later: &LoginOutcome<PostgresLoginState>,
+) -> Result<Option<PoolKey>> {
     if later.greeting.identity != own.greeting.identity {
-        return Err(Failure::AccountReplaced);
+        return Err(SessionError::AccountReplaced);
     }
     if later.account_digest == own.account_digest {
         return Ok(None);
@@ -128,9 +128,9 @@ fn other_login(
 /// Reports the loss of a session's connection. In a transaction, the error is held until the client's next statement, where drivers
 /// report it best. Outside one it is sent at once: a LISTEN client may never send any.
 async fn fail(
-    peer: &mut Peer,
-    progress: &Progress,
-    failure: Failure,
+    peer: &mut BufferedConnection,
+    progress: &ProtocolState,
+    failure: SessionError,
     idle_max: Duration,
 ) -> Result<()> {
     if progress.in_transaction && !progress.is_awaited() && peer.buffers.input.is_empty() {
@@ -140,8 +140,8 @@ async fn fail(
 }
 
 /// Fails the client's next batch of messages as cancelled, as a server would. No server has seen the batch.
-async fn cancel_batch(peer: &mut Peer, idle_max: Duration) -> Result<()> {
-    put_error(&mut peer.buffers.output, "ERROR", &Failure::Canceled);
+async fn cancel_batch(peer: &mut BufferedConnection, idle_max: Duration) -> Result<()> {
+    put_error(&mut peer.buffers.output, "ERROR", &SessionError::Canceled);
     loop {
         let Some(message) = peek(&peer.buffers.input, MESSAGE_BYTES_MAX)? else {
             peer.idle(idle_max).await?;
@@ -157,10 +157,16 @@ async fn cancel_batch(peer: &mut Peer, idle_max: Duration) -> Result<()> {
 }
 
 async fn greet(
-    shared: &Shared<Connection>,
-    client: &Client,
-    peer: &mut Peer,
-) -> Result<Option<(Arc<Login>, Arc<Welcome<Greeting>>, Session)>> {
+    shared: &ProxyState<PostgresConnection>,
+    client: &ConnectedClient,
+    peer: &mut BufferedConnection,
+) -> Result<
+    Option<(
+        Arc<PoolKey>,
+        Arc<LoginOutcome<PostgresLoginState>>,
+        PostgresSession,
+    )>,
+> {
     let Some(startup) = timeout(LOGIN_WITHIN, log_in(shared, peer))
         .await
         .map_err(io::Error::from)??
@@ -182,18 +188,22 @@ async fn greet(
         &[&client.id.to_be_bytes(), &client.secret.to_be_bytes()],
     );
     put(output, b'Z', &[b"I"]);
-    Ok(Some((login, welcome, Session::new(&startup.application))))
+    Ok(Some((
+        login,
+        welcome,
+        PostgresSession::new(&startup.application),
+    )))
 }
 
 /// Relays messages while the client borrows one server connection. Any final phase but `Done` and `Closed` means that the server
 /// connection was lost.
 async fn run(
-    shared: &Shared<Connection>,
-    client: &mut Peer,
-    lease: &mut Lease<Connection>,
-    session: &mut Session,
-    progress: &mut Progress,
-) -> Result<Phase> {
+    shared: &ProxyState<PostgresConnection>,
+    client: &mut BufferedConnection,
+    lease: &mut ConnectionLease<PostgresConnection>,
+    session: &mut PostgresSession,
+    progress: &mut ProtocolState,
+) -> Result<SessionPhase> {
     let mut server = lease.server.clone();
     let idle_max = shared.config().idle_client_timeout;
     let mut pin_deadline = None;
@@ -201,10 +211,10 @@ async fn run(
         let standing = server.standing();
         let connection = lease.connection();
         if standing == ServerStatus::Gone {
-            return Ok(Phase::Running);
+            return Ok(SessionPhase::Running);
         }
         let is_leaving = standing != ServerStatus::Target;
-        let mut attached = Attached {
+        let mut attached = AttachedSession {
             session,
             server: &mut connection.state,
             progress,
@@ -216,31 +226,36 @@ async fn run(
         )?;
         let reads_client = attached.takes_requests(is_leaving);
         announce_changes(shared, progress, phase);
-        if matches!(phase, Phase::Done | Phase::Closed) {
+        if matches!(phase, SessionPhase::Done | SessionPhase::Closed) {
             return Ok(phase);
         }
         lease.set_pin(progress.pin());
         let ends = async {
-            if phase == Phase::Pinned {
+            if phase == SessionPhase::Pinned {
                 server.falls_to(ServerStatus::Draining).await;
                 sleep_until(*pin_deadline.get_or_insert_with(|| Instant::now() + PIN_GRACE)).await;
             } else {
                 server.falls_to(ServerStatus::Gone).await;
             }
         };
-        let awaits_client = phase != Phase::Running || client.buffers.output.len() >= BACKLOG_BYTES;
+        let awaits_client =
+            phase != SessionPhase::Running || client.buffers.output.len() >= BACKLOG_BYTES;
         tokio::select! {
             biased;
             is_alive = transfer(client, &mut lease.connection().peer, reads_client) => if !is_alive? { return Ok(phase) },
             () = ends => return Ok(phase),
-            () = async { sleep(idle_max).await }, if awaits_client => return Err(Failure::IdleTimeout),
+            () = async { sleep(idle_max).await }, if awaits_client => return Err(SessionError::IdleTimeout),
         }
     }
 }
 
 /// Applies a session's pool-wide effects, such as having all pooled connections replaced.
-fn announce_changes(shared: &Shared<Connection>, progress: &mut Progress, phase: Phase) {
-    let has_ended = matches!(phase, Phase::Done | Phase::Pinned);
+fn announce_changes(
+    shared: &ProxyState<PostgresConnection>,
+    progress: &mut ProtocolState,
+    phase: SessionPhase,
+) {
+    let has_ended = matches!(phase, SessionPhase::Done | SessionPhase::Pinned);
     if std::mem::take(&mut progress.renews_pool)
         || (has_ended && std::mem::take(&mut progress.renews_pool_at_end))
     {
@@ -249,7 +264,11 @@ fn announce_changes(shared: &Shared<Connection>, progress: &mut Progress, phase:
 }
 
 /// Sends to both sides until either has more input. False if the server's connection has ended; errors are the client's.
-async fn transfer(client: &mut Peer, server: &mut Peer, reads_client: bool) -> io::Result<bool> {
+async fn transfer(
+    client: &mut BufferedConnection,
+    server: &mut BufferedConnection,
+    reads_client: bool,
+) -> io::Result<bool> {
     poll_fn(|context| {
         let is_broken = matches!(server.poll_flush(context), Poll::Ready(Err(_)));
         let _sent = client.poll_flush(context)?;

@@ -10,12 +10,14 @@ use bytes::{Buf, BytesMut};
 use lru::LruCache;
 
 use super::message::{peek, put};
-use super::report::Report;
-use super::settings::{APPLICATION_NAME, INSPECTION, Settings, custom_names, discard, restoration};
-use super::statements::{Digest, Statement, Statements};
-use crate::failure::{Failure, Result};
-use crate::peer::{Buffers, MESSAGE_BYTES_MAX};
+use super::session_report::SessionStateReport;
+use super::settings::{
+    APPLICATION_NAME, INSPECTION, SessionSettings, custom_names, discard, restoration,
+};
+use super::statements::{PostgresClientStatements, PostgresPreparedStatement, StatementNameDigest};
+use crate::buffered_connection::{IoBuffers, MESSAGE_BYTES_MAX};
 use crate::pool::NO_REPORTS;
+use crate::session_error::{Result, SessionError};
 
 /// The body of a Bind message for the unnamed portal and statement, without parameters or formats.
 const BIND_UNNAMED: [u8; 8] = [0; 8];
@@ -26,16 +28,16 @@ const EXECUTE_UNNAMED: [u8; 5] = [0; 5];
 const REMOVED_SETTINGS_MAX: usize = 256;
 
 /// The state of a server's session, as far as the proxy knows it.
-pub(super) struct ServerState {
+pub(super) struct ServerSessionState {
     pub(super) init_query: String,
-    pub(super) settings: Arc<Settings>,
+    pub(super) settings: Arc<SessionSettings>,
     /// Whether the server has sent a `ParameterStatus` message since the proxy last restored a client's settings on this
     /// connection.
     pub(super) has_reported_settings: bool,
     /// The server's prepared statements, each with the sequence number of its Parse.
-    pub(super) statements: LruCache<Digest, u64>,
+    pub(super) statements: LruCache<StatementNameDigest, u64>,
     /// The server's last report. None if it lacks the module that sends them: its clients are then pinned.
-    pub(super) report: Option<Report>,
+    pub(super) report: Option<SessionStateReport>,
     /// Whether the client has used a sequence since the connection's last reset.
     pub(super) has_lastval: bool,
     pub(super) has_temporary_schema: bool,
@@ -44,9 +46,12 @@ pub(super) struct ServerState {
     removed_settings: usize,
 }
 
-impl ServerState {
-    pub(super) fn new(init_query: String, report: Option<Report>) -> ServerState {
-        ServerState {
+impl ServerSessionState {
+    pub(super) fn new(
+        init_query: String,
+        report: Option<SessionStateReport>,
+    ) -> ServerSessionState {
+        ServerSessionState {
             init_query,
             report,
             has_lastval: false,
@@ -60,7 +65,7 @@ impl ServerState {
     }
 
     /// Has a statement parsed again before its next use.
-    pub(super) fn forget(&mut self, statement: &Statement) {
+    pub(super) fn forget(&mut self, statement: &PostgresPreparedStatement) {
         match statement.digest {
             Some(digest) => _ = self.statements.pop(&digest),
             None => self.has_unnamed = false,
@@ -70,25 +75,25 @@ impl ServerState {
 
 /// A client's session state, which persists across the server connections that it borrows.
 #[derive(Default)]
-pub(super) struct Session {
+pub(super) struct PostgresSession {
     /// The settings that a `RESET` leaves, and that a connection may lack.
-    pub(super) initial: Settings,
-    pub(super) settings: Arc<Settings>,
-    pub(super) statements: Statements,
+    pub(super) initial: SessionSettings,
+    pub(super) settings: Arc<SessionSettings>,
+    pub(super) statements: PostgresClientStatements,
     /// The value of `lastval()`, if it is known. No SQL can give it to another connection.
     pub(super) lastval: Option<i64>,
 }
 
-impl Session {
-    pub(super) fn new(application: &str) -> Session {
-        let initial = Settings::from_iter(
+impl PostgresSession {
+    pub(super) fn new(application: &str) -> PostgresSession {
+        let initial = SessionSettings::from_iter(
             (!application.is_empty())
                 .then(|| (APPLICATION_NAME.to_owned(), application.to_owned())),
         );
-        Session {
+        PostgresSession {
             settings: Arc::new(initial.clone()),
             initial,
-            ..Session::default()
+            ..PostgresSession::default()
         }
     }
 
@@ -115,21 +120,21 @@ pub(super) fn next_request(input: &mut BytesMut) -> Result<Option<u8>> {
 }
 
 /// A response that the proxy still expects from the server.
-pub(super) enum Due {
+pub(super) enum ExpectedResponse {
     /// The response to a Parse. `name` is the client's statement name; none if the proxy sent the Parse itself.
     Parse {
-        statement: Arc<Statement>,
+        statement: Arc<PostgresPreparedStatement>,
         serial: u64,
         name: Option<Vec<u8>>,
     },
     /// The response to a `Close` message from the client. Holds the name and the prepared statement that the message removes, if
     /// any.
-    Close(Option<(Vec<u8>, Arc<Statement>)>),
+    Close(Option<(Vec<u8>, Arc<PostgresPreparedStatement>)>),
     /// The response to a Close or Parse that the proxy itself sent. It is not forwarded to the client.
     Hidden,
     /// The two responses to the proxy's own Describe, of which `parameters` is the first. It always follows a Parse or Close.
     Description {
-        statement: Arc<Statement>,
+        statement: Arc<PostgresPreparedStatement>,
         parameters: Vec<u8>,
         /// Whether the client's next message waits until the result's columns have been compared.
         is_check: bool,
@@ -146,7 +151,7 @@ pub(super) enum Due {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(super) enum SessionPhase {
     /// The server is processing a request.
     Running,
     /// The proxy waits for the client, inside a transaction.
@@ -161,8 +166,8 @@ pub(super) enum Phase {
 
 /// The protocol state while a client borrows one server connection.
 #[derive(Default)]
-pub(super) struct Progress {
-    pub(super) due: VecDeque<Due>,
+pub(super) struct ProtocolState {
+    pub(super) due: VecDeque<ExpectedResponse>,
     pub(super) has_begun: bool,
     /// Whether a statement of the client has been sent.
     pub(super) has_run: bool,
@@ -183,16 +188,16 @@ pub(super) struct Progress {
     pub(super) is_copying: bool,
     /// The statements whose Parse was sent since the last Sync. They count as prepared: if a Parse fails, the server skips their
     /// uses too.
-    pub(super) sent_in_batch: HashSet<Digest>,
+    pub(super) sent_in_batch: HashSet<StatementNameDigest>,
     /// The statements whose Parse by the client has no response yet. Only the server knows whether they exist.
-    pub(super) unconfirmed: HashSet<Digest>,
+    pub(super) unconfirmed: HashSet<StatementNameDigest>,
     /// The Parse sequence number at the last DEALLOCATE ALL. Statements prepared before it are gone.
     pub(super) dropped_at: u64,
     /// The number of empty statements that the proxy has prepared on the server, only so that the client's `DEALLOCATE` or
     /// second Parse finds their names.
     pub(super) stand_ins: usize,
     pub(super) needs_inspection: bool,
-    pub(super) inspected: Settings,
+    pub(super) inspected: SessionSettings,
     pub(super) found_pin: Option<String>,
     pub(super) fixed_pin: Option<&'static str>,
     /// Whether the connection must not be used again, for example because more responses may come than `due` lists.
@@ -203,7 +208,7 @@ pub(super) struct Progress {
     pub(super) renews_pool_at_end: bool,
 }
 
-impl Progress {
+impl ProtocolState {
     pub(super) fn pin(&self) -> Option<&str> {
         self.fixed_pin.or(self.found_pin.as_deref())
     }
@@ -215,8 +220,11 @@ impl Progress {
     /// The place in `due` of the request that the next ReadyForQuery ends. The server skips a query behind an unanswered request.
     pub(super) fn next_ready(&self) -> Option<usize> {
         match self.due.front()? {
-            Due::Query => Some(0),
-            _ => self.due.iter().position(|due| matches!(due, Due::Sync)),
+            ExpectedResponse::Query => Some(0),
+            _ => self
+                .due
+                .iter()
+                .position(|due| matches!(due, ExpectedResponse::Sync)),
         }
     }
 
@@ -224,35 +232,39 @@ impl Progress {
     fn awaits_check(&self) -> bool {
         matches!(
             self.due.back(),
-            Some(Due::Description { is_check: true, .. })
+            Some(ExpectedResponse::Description { is_check: true, .. })
         ) && (!self.has_failed || self.next_ready().is_some())
     }
 
     /// Whether the client expects a response.
     pub(super) fn is_awaited(&self) -> bool {
-        self.is_unsynced || self.due.iter().any(|due| !matches!(due, Due::Inspection))
+        self.is_unsynced
+            || self
+                .due
+                .iter()
+                .any(|due| !matches!(due, ExpectedResponse::Inspection))
     }
 
     /// The error to report if the server connection is lost; none if the client had no state or request on it.
-    pub(super) fn loss(&self) -> Option<Failure> {
+    pub(super) fn loss(&self) -> Option<SessionError> {
         self.has_begun.then(|| match self {
-            Progress {
+            ProtocolState {
                 may_commit: true, ..
-            } => Failure::OutcomeUnknown,
-            _ if self.in_transaction || self.is_awaited() => Failure::RolledBack,
-            _ => Failure::StateLost,
+            } => SessionError::OutcomeUnknown,
+            _ if self.in_transaction || self.is_awaited() => SessionError::RolledBack,
+            _ => SessionError::StateLost,
         })
     }
 }
 
 /// A client's session, together with the state of its borrowed server connection.
-pub(super) struct Attached<'a> {
-    pub(super) session: &'a mut Session,
-    pub(super) server: &'a mut ServerState,
-    pub(super) progress: &'a mut Progress,
+pub(super) struct AttachedSession<'a> {
+    pub(super) session: &'a mut PostgresSession,
+    pub(super) server: &'a mut ServerSessionState,
+    pub(super) progress: &'a mut ProtocolState,
 }
 
-impl Attached<'_> {
+impl AttachedSession<'_> {
     /// Prepares a borrowed server connection for this client's session, and resets it if needed. `is_continued` is true if the
     /// connection is new, or if this client and this connection were last used together.
     pub(super) fn begin(&mut self, is_continued: bool, to_server: &mut BytesMut) {
@@ -281,7 +293,7 @@ impl Attached<'_> {
                 put(to_server, b'P', &[b"\0", sql.as_bytes(), b"\0\0\0"]);
                 put(to_server, b'B', &[&BIND_UNNAMED]);
                 put(to_server, b'E', &[&EXECUTE_UNNAMED]);
-                self.progress.due.push_back(Due::Discard);
+                self.progress.due.push_back(ExpectedResponse::Discard);
             }
             return;
         }
@@ -297,10 +309,10 @@ impl Attached<'_> {
         self.progress.is_spoiled |= server.removed_settings > REMOVED_SETTINGS_MAX;
         server.has_reported_settings = false;
         let sql = restoration(&script, settings, foreign > 0);
-        self.query(to_server, &sql, Due::Restoration);
+        self.query(to_server, &sql, ExpectedResponse::Restoration);
     }
 
-    fn query(&mut self, to_server: &mut BytesMut, sql: &str, due: Due) {
+    fn query(&mut self, to_server: &mut BytesMut, sql: &str, due: ExpectedResponse) {
         put(to_server, b'Q', &[sql.as_bytes(), b"\0"]);
         self.progress.due.push_back(due);
         self.server.has_unnamed = false;
@@ -310,21 +322,21 @@ impl Attached<'_> {
     /// move to another server. Its pipelined requests are then held back after each `Sync`.
     pub(super) fn step(
         &mut self,
-        client: &mut Buffers,
-        server: &mut Buffers,
+        client: &mut IoBuffers,
+        server: &mut IoBuffers,
         is_leaving: bool,
-    ) -> Result<Phase> {
+    ) -> Result<SessionPhase> {
         while let Some(message) = peek(&server.input, MESSAGE_BYTES_MAX)? {
             if self.on_response(message, &mut client.output)? {
                 client.output.extend_from_slice(message.whole);
             }
             server.input.advance(message.whole.len());
         }
-        if matches!(self.phase(), Phase::Done | Phase::Pinned)
+        if matches!(self.phase(), SessionPhase::Done | SessionPhase::Pinned)
             && std::mem::take(&mut self.progress.needs_inspection)
             && self.progress.fixed_pin.is_none()
         {
-            self.query(&mut server.output, INSPECTION, Due::Inspection);
+            self.query(&mut server.output, INSPECTION, ExpectedResponse::Inspection);
         }
         while self.takes_requests(is_leaving)
             && let Some(message) = peek(&client.input, MESSAGE_BYTES_MAX)?
@@ -340,28 +352,31 @@ impl Attached<'_> {
         let progress = &self.progress;
         match progress.due.front() {
             _ if progress.is_closed || progress.awaits_check() => false,
-            Some(Due::Inspection) => false,
-            Some(Due::Restoration) if progress.awaits_restoration => false,
+            Some(ExpectedResponse::Inspection) => false,
+            Some(ExpectedResponse::Restoration) if progress.awaits_restoration => false,
             // While the connection reset is pending, forward the client's messages only up to their first `Sync` or query. If the
             // reset fails, the server skips only that far.
-            Some(Due::Discard) => !matches!(progress.due.back(), Some(Due::Sync | Due::Query)),
+            Some(ExpectedResponse::Discard) => !matches!(
+                progress.due.back(),
+                Some(ExpectedResponse::Sync | ExpectedResponse::Query)
+            ),
             Some(_) => !is_leaving || progress.is_unsynced || progress.is_copying,
-            None => self.phase() != Phase::Done,
+            None => self.phase() != SessionPhase::Done,
         }
     }
 
-    fn phase(&self) -> Phase {
+    fn phase(&self) -> SessionPhase {
         let progress = &self.progress;
         if progress.is_closed {
-            Phase::Closed
+            SessionPhase::Closed
         } else if !progress.has_begun || !progress.due.is_empty() || progress.is_unsynced {
-            Phase::Running
+            SessionPhase::Running
         } else if progress.in_transaction {
-            Phase::InTransaction
+            SessionPhase::InTransaction
         } else if progress.pin().is_some() {
-            Phase::Pinned
+            SessionPhase::Pinned
         } else {
-            Phase::Done
+            SessionPhase::Done
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 /// A session's settings, by name.
-pub(super) type Settings = BTreeMap<String, String>;
+pub(super) type SessionSettings = BTreeMap<String, String>;
 
 pub(super) const APPLICATION_NAME: &str = "application_name";
 /// The pseudo setting name under which the session inspection query returns a reason to pin the connection.
@@ -55,7 +55,7 @@ fn literal(text: &str) -> String {
 }
 
 /// The names with a dot. Those that no extension defines exist on a server only once a session has used them.
-pub(super) fn custom_names(settings: &Settings) -> impl Iterator<Item = &str> {
+pub(super) fn custom_names(settings: &SessionSettings) -> impl Iterator<Item = &str> {
     settings
         .keys()
         .map(String::as_str)
@@ -64,7 +64,7 @@ pub(super) fn custom_names(settings: &Settings) -> impl Iterator<Item = &str> {
 
 /// The statements of a cheap connection reset, for a session that sets at most `application_name`. They leave no transaction
 /// open, even without a Sync.
-pub(super) fn discard(settings: &Settings) -> Option<Vec<String>> {
+pub(super) fn discard(settings: &SessionSettings) -> Option<Vec<String>> {
     let mut statements = vec!["DISCARD ALL".to_owned()];
     for (name, value) in settings {
         if name != APPLICATION_NAME || !is_plain(value) {
@@ -81,7 +81,11 @@ pub(super) fn discard(settings: &Settings) -> Option<Vec<String>> {
 
 /// The SQL that gives a connection a session's settings. If it fails, its transaction stays aborted, so the statements that are
 /// pipelined behind it fail too.
-pub(super) fn restoration(after_reset: &str, settings: &Settings, removes_custom: bool) -> String {
+pub(super) fn restoration(
+    after_reset: &str,
+    settings: &SessionSettings,
+    removes_custom: bool,
+) -> String {
     // Set `role` and `statement_timeout` last: the role may not be allowed to set the others, and the timeout may be too short
     // for them.
     let mut ordered = Vec::from_iter(settings);

@@ -6,15 +6,15 @@ use std::sync::{Arc, OnceLock};
 
 use ring::digest;
 
-use super::effects::Effects;
-use super::settings::Settings;
-use crate::failure::{Failure, Result};
-use crate::fields::Fields;
+use super::query_effects::PostgresQueryEffects;
+use super::settings::SessionSettings;
+use crate::field_cursor::FieldCursor;
+use crate::session_error::{Result, SessionError};
 
 const CLIENT_BYTES_MAX: usize = 64 << 20;
 const OVERHEAD_BYTES: usize = 256;
 
-pub(super) type Digest = [u8; 32];
+pub(super) type StatementNameDigest = [u8; 32];
 
 /// The next process-wide sequence number, which orders all Parse messages.
 pub(super) fn next_serial() -> u64 {
@@ -23,7 +23,7 @@ pub(super) fn next_serial() -> u64 {
 }
 
 /// The server's description of a prepared statement, as the client may have seen it.
-pub(super) struct Description {
+pub(super) struct StatementDescription {
     /// The number and types of the parameters, encoded as in a `Parse` message.
     pub(super) parameters: Vec<u8>,
     /// The names and types of the result's columns.
@@ -32,7 +32,7 @@ pub(super) struct Description {
 
 /// The parts of a `RowDescription` message that a server refuses to change in a prepared statement.
 pub(super) fn result_columns(body: &[u8]) -> Result<Vec<u8>> {
-    let mut fields = Fields(body);
+    let mut fields = FieldCursor(body);
     let mut columns = Vec::new();
     let _count = fields.bytes(2)?;
     while !fields.0.is_empty() {
@@ -45,37 +45,37 @@ pub(super) fn result_columns(body: &[u8]) -> Result<Vec<u8>> {
     Ok(columns)
 }
 
-pub(super) struct Statement {
+pub(super) struct PostgresPreparedStatement {
     /// The digest under which servers know the prepared statement; none for the unnamed statement.
-    pub(super) digest: Option<Digest>,
+    pub(super) digest: Option<StatementNameDigest>,
     /// The prepared statement's SQL and parameter types, encoded as in PostgreSQL's `Parse` message.
     pub(super) definition: Vec<u8>,
-    pub(super) effects: Effects,
-    pub(super) description: OnceLock<Description>,
+    pub(super) effects: PostgresQueryEffects,
+    pub(super) description: OnceLock<StatementDescription>,
     /// The session's settings when the client prepared it.
-    settings: Arc<Settings>,
+    settings: Arc<SessionSettings>,
     /// The sequence number of the client's Parse. An older copy on a server is not reused: the client may have prepared it again
     /// after a schema change.
     pub(super) serial: u64,
 }
 
-impl Statement {
+impl PostgresPreparedStatement {
     pub(super) fn new(
         name: &[u8],
         definition: &[u8],
-        settings: &Arc<Settings>,
-    ) -> Result<Statement> {
+        settings: &Arc<SessionSettings>,
+    ) -> Result<PostgresPreparedStatement> {
         let digest = (!name.is_empty()).then(|| {
-            let mut digest = Digest::default();
+            let mut digest = StatementNameDigest::default();
             let hash = digest::digest(&digest::SHA256, name);
             hex::encode_to_slice(&hash.as_ref()[..16], &mut digest)
                 .expect("16 bytes are 32 digits");
             digest
         });
-        Ok(Statement {
+        Ok(PostgresPreparedStatement {
             digest,
             definition: definition.to_vec(),
-            effects: Effects::of(Fields(definition).string()?),
+            effects: PostgresQueryEffects::of(FieldCursor(definition).string()?),
             description: OnceLock::new(),
             settings: settings.clone(),
             serial: next_serial(),
@@ -94,7 +94,7 @@ impl Statement {
     }
 
     /// Whether a server would read other characters in the SQL under these settings. It never reads a statement's text twice.
-    pub(super) fn is_misread_under(&self, settings: &Settings) -> bool {
+    pub(super) fn is_misread_under(&self, settings: &SessionSettings) -> bool {
         let has_changed = |name: &str| self.settings.get(name) != settings.get(name);
         let (sql, _) = self.parts();
         (has_changed("client_encoding") && !sql.is_ascii())
@@ -116,31 +116,35 @@ impl Statement {
 
 /// One client's prepared statements.
 #[derive(Default)]
-pub(super) struct Statements {
-    by_name: HashMap<Vec<u8>, Arc<Statement>>,
+pub(super) struct PostgresClientStatements {
+    by_name: HashMap<Vec<u8>, Arc<PostgresPreparedStatement>>,
     bytes: usize,
 }
 
-impl Statements {
-    pub(super) fn get(&self, name: &[u8]) -> Option<Arc<Statement>> {
+impl PostgresClientStatements {
+    pub(super) fn get(&self, name: &[u8]) -> Option<Arc<PostgresPreparedStatement>> {
         self.by_name.get(name).cloned()
     }
 
-    pub(super) fn insert(&mut self, name: &[u8], statement: Arc<Statement>) -> Result<()> {
+    pub(super) fn insert(
+        &mut self,
+        name: &[u8],
+        statement: Arc<PostgresPreparedStatement>,
+    ) -> Result<()> {
         self.bytes += statement.cost(name);
         self.bytes -= self
             .by_name
             .insert(name.to_vec(), statement)
             .map_or(0, |old| old.cost(name));
         if self.bytes > CLIENT_BYTES_MAX {
-            return Err(Failure::Unsupported(
+            return Err(SessionError::Unsupported(
                 "more than 64 MiB of prepared statements in one session",
             ));
         }
         Ok(())
     }
 
-    pub(super) fn remove(&mut self, name: &[u8]) -> Option<Arc<Statement>> {
+    pub(super) fn remove(&mut self, name: &[u8]) -> Option<Arc<PostgresPreparedStatement>> {
         let removed = self.by_name.remove(name)?;
         self.bytes -= removed.cost(name);
         Some(removed)

@@ -5,22 +5,24 @@ use postgres_protocol::authentication::sasl::{ChannelBinding, ScramSha256};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::defaults::Defaults;
+use super::login_defaults::LoginDefaults;
 use super::message::{VERSION_3, columns, peek, put, server_error};
-use super::report::Report;
-use super::scram::{Exchange, Keys};
-use super::session::{Attached, Phase, Progress, ServerState, Session};
+use super::scram::{ScramExchange, ScramKeyCache};
+use super::session::{
+    AttachedSession, PostgresSession, ProtocolState, ServerSessionState, SessionPhase,
+};
+use super::session_report::SessionStateReport;
 use super::statements::result_columns;
-use crate::failure::Result;
-use crate::fields::{Fields, text};
-use crate::peer::Buffers;
+use crate::buffered_connection::IoBuffers;
+use crate::field_cursor::{FieldCursor, text};
+use crate::session_error::Result;
 
-struct Rig {
-    session: Session,
-    state: ServerState,
-    progress: Progress,
-    client: Buffers,
-    server: Buffers,
+struct SessionFixture {
+    session: PostgresSession,
+    state: ServerSessionState,
+    progress: ProtocolState,
+    client: IoBuffers,
+    server: IoBuffers,
 }
 
 /// Drains all protocol messages from the buffer, and returns their type bytes.
@@ -34,19 +36,19 @@ fn tags(output: &mut BytesMut) -> String {
     tags
 }
 
-impl Rig {
-    fn new() -> Rig {
-        Rig {
-            session: Session::new(""),
-            state: ServerState::new(String::new(), Some(Default::default())),
-            progress: Progress::default(),
-            client: Buffers::default(),
-            server: Buffers::default(),
+impl SessionFixture {
+    fn new() -> SessionFixture {
+        SessionFixture {
+            session: PostgresSession::new(""),
+            state: ServerSessionState::new(String::new(), Some(Default::default())),
+            progress: ProtocolState::default(),
+            client: IoBuffers::default(),
+            server: IoBuffers::default(),
         }
     }
 
     /// Feeds requests and responses to the session. Each message is written as its tag followed by its body.
-    fn step(&mut self, requests: &[&str], responses: &[&str]) -> Result<Phase> {
+    fn step(&mut self, requests: &[&str], responses: &[&str]) -> Result<SessionPhase> {
         for (input, messages) in [
             (&mut self.client.input, requests),
             (&mut self.server.input, responses),
@@ -56,7 +58,7 @@ impl Rig {
                 .map(|it| it.as_bytes())
                 .for_each(|it| put(input, it[0], &[&it[1..]]));
         }
-        Attached {
+        AttachedSession {
             session: &mut self.session,
             server: &mut self.state,
             progress: &mut self.progress,
@@ -65,7 +67,7 @@ impl Rig {
     }
 
     fn begin(&mut self, is_continued: bool) {
-        Attached {
+        AttachedSession {
             session: &mut self.session,
             server: &mut self.state,
             progress: &mut self.progress,
@@ -78,7 +80,7 @@ impl Rig {
         tags(&mut self.server.output)
     }
 
-    fn respond(&mut self, messages: &[&str]) -> (String, Phase) {
+    fn respond(&mut self, messages: &[&str]) -> (String, SessionPhase) {
         let phase = self.step(&[], messages).unwrap();
         (tags(&mut self.client.output), phase)
     }
@@ -90,14 +92,14 @@ fn row_of(kind: char) -> String {
 }
 
 /// A session with the statement `s`, on a connection that lacks it.
-fn after_a_hand_over() -> Rig {
-    let mut rig = Rig::new();
+fn after_a_hand_over() -> SessionFixture {
+    let mut rig = SessionFixture::new();
     assert_eq!(rig.request(&["Ps\0select $1\0\0\0", "S"]), "CPDS");
     let responses = ["3", "1", "t\0\x01\0\0\0\x17", &row_of('a'), "ZI"];
-    assert_eq!(rig.respond(&responses), ("1Z".into(), Phase::Done));
-    Rig {
+    assert_eq!(rig.respond(&responses), ("1Z".into(), SessionPhase::Done));
+    SessionFixture {
         session: rig.session,
-        ..Rig::new()
+        ..SessionFixture::new()
     }
 }
 
@@ -142,7 +144,7 @@ fn no_message_waits_for_a_check_that_the_server_skips() {
 
 #[test]
 fn only_one_batch_follows_a_reset_that_may_still_fail() {
-    let mut rig = Rig::new();
+    let mut rig = SessionFixture::new();
     rig.begin(false);
     assert_eq!(rig.request(&["S", "Qselect 1\0"]), "PBES");
     assert_eq!(rig.respond(&["1", "2", "CDISCARD ALL\0"]).0, "");
@@ -152,26 +154,26 @@ fn only_one_batch_follows_a_reset_that_may_still_fail() {
 #[test]
 fn only_a_changed_report_is_inspected_and_a_server_without_reports_pins() {
     for (report, phase) in [
-        ("0 0 0 1 7", Phase::Done),
-        ("9 0 0 0 -", Phase::Running),
-        ("0 1 0 0 -", Phase::Running),
-        ("0 0 1 0 -", Phase::Pinned),
+        ("0 0 0 1 7", SessionPhase::Done),
+        ("9 0 0 0 -", SessionPhase::Running),
+        ("0 1 0 0 -", SessionPhase::Running),
+        ("0 0 1 0 -", SessionPhase::Pinned),
     ] {
-        let mut rig = Rig::new();
+        let mut rig = SessionFixture::new();
         rig.request(&["Qselect f()\0"]);
         let report = format!("Squorate.session\0{report}\0");
         assert_eq!(rig.respond(&["C", &report, "ZI"]), ("CZ".into(), phase));
     }
-    let mut rig = Rig::new();
+    let mut rig = SessionFixture::new();
     rig.state.report = None;
     rig.begin(true);
     rig.request(&["Qselect f()\0"]);
-    assert_eq!(rig.respond(&["C", "ZI"]).1, Phase::Pinned);
+    assert_eq!(rig.respond(&["C", "ZI"]).1, SessionPhase::Pinned);
 }
 
 #[test]
 fn a_statement_whose_parse_may_be_skipped_is_not_prepared_by_the_proxy() {
-    let mut rig = Rig::new();
+    let mut rig = SessionFixture::new();
     let pipeline = ["E", "Ps\0insert\0\0\0", "S", "B\0s\0", "E", "S"];
     assert_eq!(rig.request(&pipeline), "ECPDSBES");
 }
@@ -179,27 +181,30 @@ fn a_statement_whose_parse_may_be_skipped_is_not_prepared_by_the_proxy() {
 #[test]
 fn a_query_that_the_server_skips_is_not_awaited() {
     for responses in [&["E", "ZI"][..], &["C", "3", "E", "ZI", "ZI"]] {
-        let mut rig = Rig::new();
+        let mut rig = SessionFixture::new();
         assert_eq!(rig.request(&["E", "Qrelease s\0", "S"]), "ECQS");
-        assert_eq!(rig.respond(responses).1, Phase::Done);
+        assert_eq!(rig.respond(responses).1, SessionPhase::Done);
     }
 }
 
 #[test]
 fn a_failed_parse_leaves_no_statement() {
-    let mut rig = Rig::new();
+    let mut rig = SessionFixture::new();
     rig.request(&["Ps\0wrong\0\0\0", "S"]);
-    assert_eq!(rig.respond(&["3", "E", "ZI"]), ("EZ".into(), Phase::Done));
+    assert_eq!(
+        rig.respond(&["3", "E", "ZI"]),
+        ("EZ".into(), SessionPhase::Done)
+    );
     assert!(rig.session.statements.get(b"s").is_none() && rig.state.statements.is_empty());
 }
 
 #[test]
 fn the_sync_that_copy_ignores_is_not_awaited() {
-    let mut rig = Rig::new();
+    let mut rig = SessionFixture::new();
     rig.request(&["P\0copy t from stdin\0\0\0", "B\0\0", "E", "S"]);
     rig.respond(&["1", "2", "G"]);
     rig.request(&["d1", "c", "S"]);
-    assert_eq!(rig.respond(&["C", "ZI"]).1, Phase::Done);
+    assert_eq!(rig.respond(&["C", "ZI"]).1, SessionPhase::Done);
 }
 
 #[test]
@@ -212,7 +217,7 @@ fn a_lost_statement_that_may_commit_has_an_unknown_outcome() {
         ("commit; begin", true, "08007"),
         ("rollback; insert", true, "08007"),
     ] {
-        let mut rig = Rig::new();
+        let mut rig = SessionFixture::new();
         if is_in_block {
             rig.request(&["Qbegin\0"]);
             rig.respond(&["C", "ZT"]);
@@ -224,9 +229,9 @@ fn a_lost_statement_that_may_commit_has_an_unknown_outcome() {
 
 #[test]
 fn scram_accepts_only_the_password() {
-    let keys = Keys::default();
+    let keys = ScramKeyCache::default();
     let mut client = ScramSha256::new("pa\u{aa}ss".as_bytes(), ChannelBinding::unrequested());
-    let exchange = Exchange::begin(&keys, &text(client.message())).unwrap();
+    let exchange = ScramExchange::begin(&keys, &text(client.message())).unwrap();
     client.update(exchange.challenge.as_bytes()).unwrap();
     let finish = |password| exchange.finish(&keys.salted("app", password), &text(client.message()));
     assert_eq!(finish("other"), None);
@@ -242,12 +247,12 @@ proptest! {
         r#"[QPBDCSFEHdcf](S?s?\x00){0,2}(set |do |deallocate |all|s|set_config|é|[-'"$*/(),.;\\e]){0,10}\x00?"#,
         proptest::option::of("[123GEStTn]|Z[IT]|CDEALLOCATE( ALL)?\x00|D[\x00-\x02]{0,12}"),
     ), 0..12)) {
-        let mut rig = Rig::new();
+        let mut rig = SessionFixture::new();
         for (request, response) in &turns {
             let Ok(phase) = rig.step(&[request], response.as_deref().as_slice()) else { break };
             tags(&mut rig.server.output);
             tags(&mut rig.client.output);
-            prop_assert!(phase != Phase::Done || rig.progress.due.is_empty());
+            prop_assert!(phase != SessionPhase::Done || rig.progress.due.is_empty());
         }
     }
 
@@ -257,10 +262,10 @@ proptest! {
             prop_assert!(bytes.starts_with(message.whole) && message.whole.ends_with(message.body));
         }
         prop_assert!(result_columns(&bytes).map_or(true, |columns| columns.len() <= bytes.len()));
-        prop_assert!(Defaults::default().add(&bytes).is_err() || columns::<4>(&bytes).is_ok());
+        prop_assert!(LoginDefaults::default().add(&bytes).is_err() || columns::<4>(&bytes).is_ok());
         prop_assert!(server_error(&bytes).to_string().chars().count() <= bytes.len());
         let report = [b"quorate.session\0", &bytes[..], b"\0"].concat();
-        prop_assert!(Report::parse(&report).is_none() || bytes.iter().filter(|byte| **byte == b' ').count() >= 4);
+        prop_assert!(SessionStateReport::parse(&report).is_none() || bytes.iter().filter(|byte| **byte == b' ').count() >= 4);
     }
 
     #[test]
@@ -268,14 +273,14 @@ proptest! {
         first in "[nyp],,?(n=[a-z]{0,3},)?r=[ -~]{0,8}",
         last in "(c=(biws|eSws|[ -~]{0,4}),)?(r=[ -~]{0,8},)?(p=[A-Za-z0-9+/]{0,43}=?)?",
     ) {
-        if let Ok(exchange) = Exchange::begin(&Keys::default(), &first) {
+        if let Ok(exchange) = ScramExchange::begin(&ScramKeyCache::default(), &first) {
             prop_assert_eq!(exchange.finish(&[0; 32], &last), None);
         }
     }
 
     #[test]
     fn no_startup_message_names_a_second_user(body in "((user|database|_pq_.|é|x)?\x00?){0,12}") {
-        if let Ok(startup) = super::login::parse_startup(VERSION_3, Fields(body.as_bytes()), &mut BytesMut::new()) {
+        if let Ok(startup) = super::login::parse_startup(VERSION_3, FieldCursor(body.as_bytes()), &mut BytesMut::new()) {
             prop_assert!(startup.login.options.split(|byte| *byte == 0).step_by(2).all(|name| name != b"user"));
         }
     }

@@ -3,22 +3,22 @@
 //! The `.toml` files say which calls a type takes, and have the rules of its properties. `facts.json` has AWS's side: properties, attributes and request parameters.
 //! A resource's properties become *settings*, which have the API's names. Each call moves the applied settings towards the wanted ones.
 
-mod facts;
-mod live;
+mod aws_schemas;
+mod definitions;
+mod deployment_steps;
+mod dynamodb_tables;
+mod live_settings;
+mod property_rules;
 mod request;
-mod rules;
 mod settings;
-mod steps;
-mod table;
-mod tables;
 #[cfg(test)]
 mod tests;
 mod update;
 
-pub use facts::coerce;
-pub use live::{Comparison, Difference, LiveResource};
-pub use request::{Identity, Request};
-pub use rules::is_secret;
-pub use steps::Step;
-pub use table::ResourceType;
+pub use aws_schemas::coerce;
+pub use definitions::ResourceType;
+pub use deployment_steps::DeploymentStep;
+pub use live_settings::{DriftComparison, LiveResource, PropertyDrift};
+pub use property_rules::is_secret;
+pub use request::{ResourceApiRequest, ResourceIdentity};
 pub use update::{RollbackTarget, SettingValues, applies_immediately};

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::facts::FACTS;
-use super::table::{Call, ResourceType};
+use super::aws_schemas::FACTS;
+use super::definitions::{ApiCallDefinition, ResourceType};
 use crate::value::{fields, merge, set, take};
 
 /// The identifiers of a CloudFormation stack's resource in API calls: name, id and ARN.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Identity {
+pub struct ResourceIdentity {
     /// The resource's physical name, chosen before the resource is created.
     pub name: String,
     /// The id that the service assigns, for some types.
@@ -22,7 +22,7 @@ pub struct Identity {
 
 /// One AWS API request for a stack's resource. Its input may hold dynamic references, and needs [`coerce`](super::coerce).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Request {
+pub struct ResourceApiRequest {
     /// botocore's name of the API.
     pub api: String,
     /// The API operation's name, as in `CreateTable`.
@@ -32,17 +32,17 @@ pub struct Request {
 }
 
 impl ResourceType {
-    pub(super) fn parameters(&self, call: &Call) -> &'static BTreeSet<String> {
+    pub(super) fn parameters(&self, call: &ApiCallDefinition) -> &'static BTreeSet<String> {
         &FACTS.operations[&format!("{}:{}", call.api.as_ref().unwrap_or(&self.api), call.call)]
     }
 
     pub(super) fn request(
         &self,
-        call: &Call,
-        identity: &Identity,
+        call: &ApiCallDefinition,
+        identity: &ResourceIdentity,
         settings: &Value,
         item: &Value,
-    ) -> Request {
+    ) -> ResourceApiRequest {
         let mut variables = json!(identity);
         merge(&mut variables, settings);
         variables["item"] = item.clone();
@@ -51,7 +51,7 @@ impl ResourceType {
             .map(|(name, value)| (name, fill(value, &variables)))
             .collect();
         merge(&mut input, &fill(&call.with, &variables));
-        Request {
+        ResourceApiRequest {
             api: call.api.as_ref().unwrap_or(&self.api).clone(),
             operation: call.call.clone(),
             input,
@@ -60,7 +60,11 @@ impl ResourceType {
 
     /// The request that describes a resource. None if the type cannot be read, or the resource has no id yet.
     #[must_use]
-    pub fn reading(&self, identity: &Identity, settings: &Value) -> Option<Request> {
+    pub fn reading(
+        &self,
+        identity: &ResourceIdentity,
+        settings: &Value,
+    ) -> Option<ResourceApiRequest> {
         let call = self
             .read
             .as_ref()
@@ -70,7 +74,11 @@ impl ResourceType {
 
     /// The request that sets a stack's own tags on a resource. None if its type has none.
     #[must_use]
-    pub fn system_tagging(&self, identity: &Identity, tags: Value) -> Option<Request> {
+    pub fn system_tagging(
+        &self,
+        identity: &ResourceIdentity,
+        tags: Value,
+    ) -> Option<ResourceApiRequest> {
         let call = self
             .tags
             .as_ref()
@@ -84,8 +92,8 @@ impl ResourceType {
 
     /// The identity of a resource that an import names.
     #[must_use]
-    pub fn imported_identity(&self, identifier: &str) -> Identity {
-        Identity {
+    pub fn imported_identity(&self, identifier: &str) -> ResourceIdentity {
+        ResourceIdentity {
             name: if self.is_lower_case {
                 identifier.to_lowercase()
             } else {
@@ -102,11 +110,11 @@ impl ResourceType {
     #[must_use]
     pub fn deletion(
         &self,
-        identity: &Identity,
+        identity: &ResourceIdentity,
         settings: &Value,
         description: &Value,
         snapshot: Option<&str>,
-    ) -> Option<Request> {
+    ) -> Option<ResourceApiRequest> {
         let mut request = self.request(self.delete.as_ref()?, identity, settings, &Value::Null);
         if let Some(name) = snapshot.filter(|_| !self.is_secondary(description)) {
             merge(

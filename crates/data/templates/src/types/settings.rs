@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::table::ResourceType;
-use super::tables;
+use super::definitions::ResourceType;
+use super::dynamodb_tables;
 use crate::error::{Result, bail};
 use crate::value::{children_mut, fields, items, merge, set, take, text};
 
@@ -71,8 +71,10 @@ impl ResourceType {
     /// service's API.
     fn reshape(&self, settings: &mut Value, name: &str, region: &str) -> Result<()> {
         match self.kind.as_str() {
-            "AWS::DynamoDB::Table" => tables::reshape(settings)?,
-            "AWS::DynamoDB::GlobalTable" => tables::reshape_global(settings, name, region)?,
+            "AWS::DynamoDB::Table" => dynamodb_tables::reshape(settings)?,
+            "AWS::DynamoDB::GlobalTable" => {
+                dynamodb_tables::reshape_global(settings, name, region)?
+            }
             "AWS::IAM::Policy" => {
                 let policy = json!({ "PolicyName": take(settings, "PolicyName"), "PolicyDocument": take(settings, "PolicyDocument") });
                 for holder in children_mut(settings).into_iter().flat_map(children_mut) {

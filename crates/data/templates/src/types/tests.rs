@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{Identity, LiveResource, ResourceType, SettingValues};
+use super::{LiveResource, ResourceIdentity, ResourceType, SettingValues};
 
 fn of(kind: &str) -> &'static ResourceType {
     ResourceType::named(&format!("AWS::{kind}")).unwrap()
@@ -14,7 +14,7 @@ fn of(kind: &str) -> &'static ResourceType {
 fn calls(own: &ResourceType, mut applied: Value, wanted: &Value, is_final: bool) -> Vec<Value> {
     let mut all = Vec::new();
     while let Some(step) = own
-        .next_step(&Identity::default(), &applied, wanted, is_final)
+        .next_step(&ResourceIdentity::default(), &applied, wanted, is_final)
         .unwrap()
     {
         all.extend(step.request.map(|it| json!({ it.operation: it.input })));
@@ -51,7 +51,7 @@ fn each_property_of_a_type_with_data_is_changed_in_place_replaces_or_is_listed_a
                     .modify
                     .as_ref()
                     .is_some_and(|call| own.parameters(call).contains(setting))
-                || (own.api == "dynamodb" && super::tables::SETTINGS.contains(&setting))
+                || (own.api == "dynamodb" && super::dynamodb_tables::SETTINGS.contains(&setting))
         };
         let rest = own
             .schema()
@@ -90,7 +90,7 @@ fn only_the_changes_that_replace_at_aws_do() {
     ];
     for (kind, property, old, new, expected) in cases {
         let [old, new] = [old, new].map(|value| json!({ property: value }));
-        let deployed = crate::Deployed {
+        let deployed = crate::DeployedResource {
             properties: old.clone(),
             ..Default::default()
         };

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::live::LiveResource;
-use super::table::ResourceType;
-use super::tables;
+use super::definitions::ResourceType;
+use super::dynamodb_tables;
+use super::live_settings::LiveResource;
 use crate::error::{Result, bail};
 use crate::value::{differing, fields, is_off, is_same, is_true, items, set, text};
 
@@ -45,7 +45,7 @@ impl ResourceType {
     /// Refuses the updates that AWS's handlers refuse, although the service's API could make them.
     pub fn check_update(&self, applied: &Value, wanted: &Value) -> Result<()> {
         if self.api == "dynamodb" {
-            tables::check_update(applied, wanted)?;
+            dynamodb_tables::check_update(applied, wanted)?;
         }
         let key = "MasterUserSecretKmsKeyId";
         let is_managed = [applied, wanted]
@@ -94,7 +94,7 @@ impl ResourceType {
                     .modify
                     .as_ref()
                     .is_some_and(|call| self.parameters(call).contains(name))
-                || tables::SETTINGS.contains(&name.as_str());
+                || dynamodb_tables::SETTINGS.contains(&name.as_str());
             if (self.may_replace(self.property_of(name)) && !has_call)
                 || applied
                     .get(name)
@@ -113,7 +113,7 @@ impl ResourceType {
         live: LiveResource,
     ) -> SettingValues {
         if self.api == "dynamodb" {
-            tables::forget_deleted_indexes(applied, &live.description);
+            dynamodb_tables::forget_deleted_indexes(applied, &live.description);
         }
         let pending = fields(live.pending()).map(|(name, _)| name.as_str());
         let names =

@@ -4,9 +4,9 @@ use std::time::SystemTime;
 
 use super::FileSystem;
 use crate::error::FsError;
-use crate::inode::{Attributes, Ino, to_nanos};
-use crate::state::State;
-use crate::unit::{Unit, zeros};
+use crate::inode::{FileAttributes, Ino, to_nanos};
+use crate::metadata::FsMetadata;
+use crate::write_batch::{AtomicWriteBatch, zeros};
 
 /// The attributes to change. Absent fields stay as they are.
 #[derive(Debug, Clone, Copy, Default)]
@@ -30,7 +30,7 @@ impl FileSystem {
     ///
     /// # Errors
     /// When there is no such file.
-    pub fn attributes(&self, ino: Ino) -> Result<Attributes, FsError> {
+    pub fn attributes(&self, ino: Ino) -> Result<FileAttributes, FsError> {
         let state = self.shared.lock();
         Ok(state.inode(ino.0)?.attributes(state.page_bytes))
     }
@@ -39,7 +39,7 @@ impl FileSystem {
     ///
     /// # Errors
     /// When there is no such file, or no space.
-    pub fn set_attributes(&self, ino: Ino, set: SetAttributes) -> Result<Attributes, FsError> {
+    pub fn set_attributes(&self, ino: Ino, set: SetAttributes) -> Result<FileAttributes, FsError> {
         self.shared.change(|state, unit, now| {
             state.holds.end(ino.0);
             if let Some(size) = set.size {
@@ -65,11 +65,11 @@ impl FileSystem {
     }
 }
 
-impl State {
+impl FsMetadata {
     /// Changes a file's length; its inode's metadata row is not written yet.
     pub(super) fn set_size(
         &mut self,
-        unit: &mut Unit,
+        unit: &mut AtomicWriteBatch,
         ino: u64,
         size: u64,
         now: i64,
@@ -104,7 +104,7 @@ impl State {
     /// Writes zeros from `from` to `to`, which lie in one page, when that page is allocated.
     pub(super) fn zero(
         &mut self,
-        unit: &mut Unit,
+        unit: &mut AtomicWriteBatch,
         ino: u64,
         from: u64,
         to: u64,

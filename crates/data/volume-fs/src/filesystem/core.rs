@@ -5,25 +5,25 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 use std::time::{Instant, SystemTime};
 
-use quorate_volume::{Pages, PagesError, Point};
+use quorate_volume::{ConsistencyPointFlag, PageDevice, PageIoError};
 
 use crate::error::FsError;
 use crate::inode::{ROOT, to_nanos};
 use crate::load;
-use crate::state::State;
-use crate::unit::Unit;
+use crate::metadata::FsMetadata;
+use crate::write_batch::AtomicWriteBatch;
 
-type OnFailure = Arc<dyn Fn(&PagesError) + Send + Sync>;
+type FailureCallback = Arc<dyn Fn(&PageIoError) + Send + Sync>;
 
 /// Files, folders and links in the pages of a volume. Calls block; they come from many threads.
 pub struct FileSystem {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<FileSystemInner>,
     timer: Option<JoinHandle<()>>,
 }
 
 /// The file system's space and inode usage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Statistics {
+pub struct FsUsageStats {
     /// The volume's page size in bytes.
     pub page_bytes: u64,
     /// Pages that the volume may have.
@@ -34,9 +34,9 @@ pub struct Statistics {
     pub inodes: u64,
 }
 
-pub(crate) struct Shared {
-    pub(crate) pages: Arc<dyn Pages>,
-    state: Mutex<State>,
+pub(crate) struct FileSystemInner {
+    pub(crate) pages: Arc<dyn PageDevice>,
+    state: Mutex<FsMetadata>,
     pub(crate) read_only: bool,
     /// Notified when no `write()` that the kernel split into pieces is still partly received.
     pub(crate) holds_ended: Condvar,
@@ -45,7 +45,7 @@ pub(crate) struct Shared {
     timer_idle: AtomicBool,
     holds_open: AtomicBool,
     closing: AtomicBool,
-    on_failure: Mutex<Option<OnFailure>>,
+    on_failure: Mutex<Option<FailureCallback>>,
 }
 
 impl FileSystem {
@@ -53,7 +53,7 @@ impl FileSystem {
     ///
     /// # Errors
     /// When the pages cannot be written.
-    pub fn format(pages: &Arc<dyn Pages>) -> Result<(), FsError> {
+    pub fn format(pages: &Arc<dyn PageDevice>) -> Result<(), FsError> {
         load::format(pages.as_ref(), to_nanos(SystemTime::now()))
     }
 
@@ -61,7 +61,7 @@ impl FileSystem {
     ///
     /// # Errors
     /// When the pages cannot be read, hold no file system, or a damaged one.
-    pub fn open(pages: Arc<dyn Pages>) -> Result<FileSystem, FsError> {
+    pub fn open(pages: Arc<dyn PageDevice>) -> Result<FileSystem, FsError> {
         let state = found(load::load(pages.as_ref())?)?;
         FileSystem::start(pages, state, false)
     }
@@ -70,7 +70,7 @@ impl FileSystem {
     ///
     /// # Errors
     /// As [`FileSystem::open`] and [`FileSystem::format`].
-    pub fn open_or_format(pages: Arc<dyn Pages>) -> Result<FileSystem, FsError> {
+    pub fn open_or_format(pages: Arc<dyn PageDevice>) -> Result<FileSystem, FsError> {
         if let Some(state) = load::load(pages.as_ref())? {
             return FileSystem::start(pages, state, false);
         }
@@ -82,13 +82,17 @@ impl FileSystem {
     ///
     /// # Errors
     /// As [`FileSystem::open`].
-    pub fn open_read_only(pages: Arc<dyn Pages>) -> Result<FileSystem, FsError> {
+    pub fn open_read_only(pages: Arc<dyn PageDevice>) -> Result<FileSystem, FsError> {
         let state = found(load::load(pages.as_ref())?)?;
         FileSystem::start(pages, state, true)
     }
 
-    fn start(pages: Arc<dyn Pages>, state: State, read_only: bool) -> Result<FileSystem, FsError> {
-        let shared = Arc::new(Shared {
+    fn start(
+        pages: Arc<dyn PageDevice>,
+        state: FsMetadata,
+        read_only: bool,
+    ) -> Result<FileSystem, FsError> {
+        let shared = Arc::new(FileSystemInner {
             pages,
             state: Mutex::new(state),
             read_only,
@@ -104,7 +108,7 @@ impl FileSystem {
         let timer = std::thread::Builder::new()
             .name("volume-fs-holds".to_owned())
             .spawn(move || ends_holds.end_overdue_holds())
-            .map_err(|error| PagesError::Unavailable(format!("no thread: {error}")))?;
+            .map_err(|error| PageIoError::Unavailable(format!("no thread: {error}")))?;
         Ok(FileSystem {
             shared,
             timer: Some(timer),
@@ -112,14 +116,14 @@ impl FileSystem {
     }
 
     /// Registers a callback that runs once, on its own thread, when the volume becomes permanently unwritable.
-    pub fn on_failure(&self, act: impl Fn(&PagesError) + Send + Sync + 'static) {
+    pub fn on_failure(&self, act: impl Fn(&PageIoError) + Send + Sync + 'static) {
         let mut slot = self.shared.on_failure.lock().expect("nobody panics here");
         *slot = Some(Arc::new(act));
     }
 
     /// The error that made the file system permanently unwritable, if any.
     #[must_use]
-    pub fn failure(&self) -> Option<PagesError> {
+    pub fn failure(&self) -> Option<PageIoError> {
         self.shared.lock().failed.clone()
     }
 
@@ -131,9 +135,9 @@ impl FileSystem {
 
     /// The current space and inode usage.
     #[must_use]
-    pub fn statistics(&self) -> Statistics {
+    pub fn statistics(&self) -> FsUsageStats {
         let state = self.shared.lock();
-        Statistics {
+        FsUsageStats {
             page_bytes: state.page_bytes,
             pages_max: self.shared.pages.pages_max(),
             pages_used: state.used(),
@@ -170,12 +174,12 @@ impl Drop for FileSystem {
     }
 }
 
-fn found(state: Option<State>) -> Result<State, FsError> {
+fn found(state: Option<FsMetadata>) -> Result<FsMetadata, FsError> {
     state.ok_or_else(|| FsError::Corrupt("the volume was never formatted".to_owned()))
 }
 
 /// Lists the orphaned inodes: those that have no name and are not open.
-fn without_user(state: &State) -> Vec<u64> {
+fn orphaned_inodes(state: &FsMetadata) -> Vec<u64> {
     let gone = |ino: &u64| {
         let inode = &state.inodes[ino];
         inode.links == 0 && inode.lookups == 0 && *ino != ROOT
@@ -183,13 +187,13 @@ fn without_user(state: &State) -> Vec<u64> {
     state.inodes.keys().copied().filter(gone).collect()
 }
 
-impl Shared {
-    pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
+impl FileSystemInner {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, FsMetadata> {
         self.state.lock().expect("no operation panics half done")
     }
 
     /// Locks the file system's state for an operation that writes.
-    pub(crate) fn lock_to_write(&self) -> Result<MutexGuard<'_, State>, FsError> {
+    pub(crate) fn lock_to_write(&self) -> Result<MutexGuard<'_, FsMetadata>, FsError> {
         if self.read_only {
             return Err(FsError::ReadOnly);
         }
@@ -204,7 +208,7 @@ impl Shared {
     /// volume.
     pub(crate) fn change<T>(
         &self,
-        act: impl FnOnce(&mut State, &mut Unit, i64) -> Result<T, FsError>,
+        act: impl FnOnce(&mut FsMetadata, &mut AtomicWriteBatch, i64) -> Result<T, FsError>,
     ) -> Result<T, FsError> {
         let mut state = self.lock_to_write()?;
         let done = self.apply(&mut state, act);
@@ -218,10 +222,10 @@ impl Shared {
 
     pub(crate) fn apply<T>(
         &self,
-        state: &mut State,
-        act: impl FnOnce(&mut State, &mut Unit, i64) -> Result<T, FsError>,
+        state: &mut FsMetadata,
+        act: impl FnOnce(&mut FsMetadata, &mut AtomicWriteBatch, i64) -> Result<T, FsError>,
     ) -> Result<T, FsError> {
-        let mut unit = Unit::default();
+        let mut unit = AtomicWriteBatch::default();
         match act(state, &mut unit, to_nanos(SystemTime::now())) {
             Ok(done) => {
                 self.commit(state, unit)?;
@@ -238,7 +242,11 @@ impl Shared {
     }
 
     /// Appends one operation's page writes to the volume's log, atomically.
-    pub(crate) fn commit(&self, state: &mut State, unit: Unit) -> Result<(), FsError> {
+    pub(crate) fn commit(
+        &self,
+        state: &mut FsMetadata,
+        unit: AtomicWriteBatch,
+    ) -> Result<(), FsError> {
         let open = !state.holds.none_open();
         self.holds_open.store(open, Ordering::Release);
         if open && self.timer_idle.swap(false, Ordering::AcqRel) {
@@ -248,9 +256,9 @@ impl Shared {
             return Ok(());
         }
         let point = if open {
-            Point::Inside
+            ConsistencyPointFlag::Inside
         } else {
-            Point::Consistent
+            ConsistencyPointFlag::Consistent
         };
         let (writes, touched) = unit.finish();
         match self.pages.write(writes, point) {
@@ -268,24 +276,24 @@ impl Shared {
 
     /// Writes a postponed consistency point to the volume's log, once no `write()` that the kernel split is still partly received.
     /// A failure is recorded in the state.
-    pub(crate) fn mark_if_owed(&self, state: &mut State) {
+    pub(crate) fn mark_if_owed(&self, state: &mut FsMetadata) {
         if state.failed.is_none() {
-            let _ = self.commit(state, Unit::default());
+            let _ = self.commit(state, AtomicWriteBatch::default());
         }
     }
 
-    fn refused(&self, state: &mut State, error: PagesError) -> FsError {
+    fn refused(&self, state: &mut FsMetadata, error: PageIoError) -> FsError {
         match error {
-            PagesError::NoSpace(_) | PagesError::BeyondEnd(_) | PagesError::ReadOnly => {
+            PageIoError::NoSpace(_) | PageIoError::BeyondEnd(_) | PageIoError::ReadOnly => {
                 self.reload(state);
             }
-            PagesError::Fenced | PagesError::Unavailable(_) => self.fail(state, &error),
+            PageIoError::Fenced | PageIoError::Unavailable(_) => self.fail(state, &error),
         }
         error.into()
     }
 
     /// Marks the file system as failed, so that it rejects all further writes.
-    pub(crate) fn fail(&self, state: &mut State, error: &PagesError) {
+    pub(crate) fn fail(&self, state: &mut FsMetadata, error: &PageIoError) {
         if state.failed.is_none() {
             state.failed = Some(error.clone());
             self.holds_ended.notify_all();
@@ -298,28 +306,28 @@ impl Shared {
     }
 
     /// Reloads the file system's state from the volume, after a failed operation changed it in memory without reaching the log.
-    fn reload(&self, state: &mut State) {
+    fn reload(&self, state: &mut FsMetadata) {
         let loaded = load::load(self.pages.as_ref());
         let mut fresh = match loaded {
             Ok(Some(fresh)) => fresh,
             Ok(None) => {
-                let gone = PagesError::Unavailable("the superblock is gone".to_owned());
+                let gone = PageIoError::Unavailable("the superblock is gone".to_owned());
                 return self.fail(state, &gone);
             }
             Err(error) => {
-                let error = PagesError::Unavailable(error.to_string());
+                let error = PageIoError::Unavailable(error.to_string());
                 return self.fail(state, &error);
             }
         };
         fresh.take_over(state);
-        fresh.dying = without_user(&fresh);
+        fresh.dying = orphaned_inodes(&fresh);
         *state = fresh;
     }
 
     /// Looks for inodes that nobody can reach, and frees them.
     pub(crate) fn reap_orphans(&self) {
         let mut state = self.lock();
-        state.dying = without_user(&state);
+        state.dying = orphaned_inodes(&state);
         drop(state);
         self.reap();
     }
@@ -365,9 +373,9 @@ impl Shared {
     }
 }
 
-impl State {
+impl FsMetadata {
     /// Carries the memory-only fields over from the file system's state before a reload.
-    pub(crate) fn take_over(&mut self, old: &mut State) {
+    pub(crate) fn take_over(&mut self, old: &mut FsMetadata) {
         self.next_ino = old.next_ino.max(self.next_ino);
         self.next_cookie = self.next_cookie.max(old.next_cookie);
         self.holds = std::mem::take(&mut old.holds);

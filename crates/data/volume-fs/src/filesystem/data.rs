@@ -6,12 +6,12 @@ use bytes::Bytes;
 use quorate_volume::protocol::PageId;
 
 use super::FileSystem;
-use crate::allocate::Run;
+use crate::allocate::PageRun;
 use crate::error::FsError;
-use crate::hold::{HOLD_MS_MAX, Holds};
 use crate::inode::Ino;
-use crate::state::State;
-use crate::unit::{Unit, zeros};
+use crate::metadata::FsMetadata;
+use crate::split_writes::{HOLD_MS_MAX, PendingSplitWrites};
+use crate::write_batch::{AtomicWriteBatch, zeros};
 
 /// How long a file may be, in bytes.
 pub(super) const SIZE_MAX: u64 = 1 << 62;
@@ -49,7 +49,7 @@ impl FileSystem {
         Ok(self.shared.pages.prefetch(&plan.ids)?)
     }
 
-    /// Writes bytes to a file. With `thread`, they may be one piece of a larger `write()` by that thread: see [`crate::hold`].
+    /// Writes bytes to a file. With `thread`, they may be one piece of a larger `write()` by that thread: see [`crate::split_writes`].
     ///
     /// # Errors
     /// When there is no such file or no space; nothing is written then.
@@ -77,12 +77,12 @@ impl FileSystem {
                 state.holds.end_of_thread(thread);
                 state.holds.end(ino.0);
             }
-            if Holds::would_open(offset, end, page_bytes) {
+            if PendingSplitWrites::would_open(offset, end, page_bytes) {
                 // This write may be the first piece of a split `write()`, which postpones consistency points in the volume's log.
                 // Write any postponed one first, or a series of such writes could postpone it forever.
                 shared.mark_if_owed(&mut state);
             }
-            while Holds::would_open(offset, end, page_bytes)
+            while PendingSplitWrites::would_open(offset, end, page_bytes)
                 && !state.holds.continues(ino.0, offset, thread)
                 && state.holds.too_old(Instant::now())
             {
@@ -93,7 +93,7 @@ impl FileSystem {
             if let Some(error) = &state.failed {
                 return Err(FsError::Pages(error.clone()));
             }
-        } else if Holds::would_open(offset, end, page_bytes) && state.point_owed {
+        } else if PendingSplitWrites::would_open(offset, end, page_bytes) && state.point_owed {
             shared.mark_if_owed(&mut state);
         }
         shared.apply(&mut state, |state, unit, now| {
@@ -117,7 +117,7 @@ struct ReadPlan {
     pages_lost: u64,
 }
 
-impl State {
+impl FsMetadata {
     fn plan_read(&self, ino: u64, offset: u64, len: usize) -> Result<ReadPlan, FsError> {
         let inode = self.inode(ino)?;
         if inode.folder.is_some() {
@@ -160,7 +160,7 @@ impl State {
 
     pub(super) fn write_data(
         &mut self,
-        unit: &mut Unit,
+        unit: &mut AtomicWriteBatch,
         ino: u64,
         offset: u64,
         data: &Bytes,
@@ -178,7 +178,7 @@ impl State {
         let is_fresh = |block| {
             fresh
                 .iter()
-                .any(|run: &Run| (run.start..run.end()).contains(&block))
+                .any(|run: &PageRun| (run.start..run.end()).contains(&block))
         };
         let extents = &self.inode(ino)?.extents;
         let mut block = first;

@@ -2,15 +2,15 @@
 
 use super::FileSystem;
 use crate::error::FsError;
-use crate::inode::{Attributes, Ino};
+use crate::inode::{FileAttributes, Ino};
 
 /// One entry of a directory listing in the volume's file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Listed {
+pub struct ListedDirEntry {
     /// The directory entry's file name.
     pub name: Vec<u8>,
     /// The attributes of the entry's inode.
-    pub attributes: Attributes,
+    pub attributes: FileAttributes,
     /// The cursor for resuming a listing after this entry.
     pub cookie: u64,
 }
@@ -26,7 +26,7 @@ impl FileSystem {
         ino: Ino,
         cookie: u64,
         look_up: bool,
-        mut each: impl FnMut(&[u8], u64, &Attributes) -> bool,
+        mut each: impl FnMut(&[u8], u64, &FileAttributes) -> bool,
     ) -> Result<(), FsError> {
         let mut state = self.shared.lock();
         let inode = state.inode(ino.0)?;
@@ -64,10 +64,10 @@ impl FileSystem {
     ///
     /// # Errors
     /// When there is no such directory.
-    pub fn entries(&self, ino: Ino) -> Result<Vec<Listed>, FsError> {
+    pub fn entries(&self, ino: Ino) -> Result<Vec<ListedDirEntry>, FsError> {
         let mut entries = Vec::new();
         self.list(ino, 2, false, |name, cookie, attributes| {
-            entries.push(Listed {
+            entries.push(ListedDirEntry {
                 name: name.to_vec(),
                 attributes: *attributes,
                 cookie,

@@ -6,14 +6,14 @@
 mod attributes;
 mod core;
 mod data;
+mod fallocate_and_seek;
 mod folders;
-mod names;
-mod space;
+mod namespace;
 mod sync;
 
 pub use attributes::SetAttributes;
-pub use core::{FileSystem, Statistics};
-pub use folders::Listed;
-pub use names::Owner;
-pub use names::RenameHow;
-pub use space::{AllocateHow, Seek};
+pub use core::{FileSystem, FsUsageStats};
+pub use fallocate_and_seek::{FallocateMode, SeekTarget};
+pub use folders::ListedDirEntry;
+pub use namespace::FileOwner;
+pub use namespace::RenameMode;

@@ -1,16 +1,16 @@
 //! A file system at a mount point, through the kernel's FUSE.
 
-mod janitor;
-mod kernel;
+mod blocking_requests;
+mod file_owners;
+mod kernel_features;
 mod mount;
+mod mount_support;
 mod options;
 mod prefetch;
 mod serve;
-mod support;
 mod translate;
-mod users;
-mod waiting;
+mod unmount_watchdog;
 
-pub use mount::{MountError, Mounted, mount, take_away, take_away_below};
+pub use mount::{MountError, MountedFileSystem, force_unmount, force_unmount_below, mount};
+pub use mount_support::{MountUnsupportedReason, supported};
 pub use options::{MountOptions, MountUser};
-pub use support::{WhyNot, supported};

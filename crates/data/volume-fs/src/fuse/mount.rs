@@ -14,11 +14,11 @@ use nix::mount::{MntFlags, MsFlags, umount2};
 use nix::sys::statvfs::statvfs;
 use nix::unistd::geteuid;
 
-use super::janitor::{Janitor, lock_out_janitors};
-use super::kernel::REQUEST_BYTES_MAX;
+use super::kernel_features::REQUEST_BYTES_MAX;
+use super::mount_support::{DEVICE, MountUnsupportedReason, supported};
 use super::options::MountOptions;
-use super::serve::Server;
-use super::support::{DEVICE, WhyNot, supported};
+use super::serve::FuseServer;
+use super::unmount_watchdog::{UnmountWatchdog, lock_out_janitors};
 use crate::error::FsError;
 use crate::filesystem::FileSystem;
 
@@ -30,7 +30,7 @@ static MOUNTS: AtomicU64 = AtomicU64::new(0);
 pub enum MountError {
     /// This machine does not allow FUSE mounts.
     #[error(transparent)]
-    Unsupported(#[from] WhyNot),
+    Unsupported(#[from] MountUnsupportedReason),
     /// A process has a file open, or its working folder, in the mount.
     #[error("{0} is in use")]
     Busy(PathBuf),
@@ -43,13 +43,13 @@ pub enum MountError {
 }
 
 /// A mounted file system. Dropping it unmounts lazily, without waiting for open files.
-pub struct Mounted {
+pub struct MountedFileSystem {
     mountpoint: PathBuf,
     /// The mount's unique source name in `/proc/self/mountinfo`.
     source: String,
     file_system: Arc<FileSystem>,
     session: Option<BackgroundSession>,
-    _janitor: Janitor,
+    _janitor: UnmountWatchdog,
 }
 
 /// Mounts a file system. A dead mount at the mount point is removed first.
@@ -60,20 +60,20 @@ pub fn mount(
     file_system: Arc<FileSystem>,
     mountpoint: &Path,
     options: &MountOptions,
-) -> Result<Mounted, MountError> {
+) -> Result<MountedFileSystem, MountError> {
     supported()?;
     let refused = |error| MountError::Refused(mountpoint.to_owned(), error);
     let _locked = lock_out_janitors(mountpoint).map_err(refused)?;
     remove_dead_mount(mountpoint).map_err(refused)?;
     let mountpoint = mountpoint.canonicalize().map_err(refused)?;
-    let server = Server::new(file_system.clone(), options);
+    let server = FuseServer::new(file_system.clone(), options);
     let number = MOUNTS.fetch_add(1, Ordering::Relaxed);
     // Allow only characters that `mountinfo` does not escape, so that the name can be found there.
     let plain = |c: char| c.is_ascii_alphanumeric() || "-._/".contains(c);
     let name = options.name.replace(|c| !plain(c), "-");
     let source = format!("{name}:{}.{number}", std::process::id());
     let config = config(options, &source, file_system.is_read_only());
-    let janitor = Janitor::start(&mountpoint, &source).map_err(refused)?;
+    let janitor = UnmountWatchdog::start(&mountpoint, &source).map_err(refused)?;
     let session = if geteuid().is_root() {
         mount_as_root(server, &mountpoint, &source, &config)
     } else {
@@ -81,7 +81,7 @@ pub fn mount(
     };
     let session = session.map_err(refused)?;
     read_further_ahead(&source);
-    Ok(Mounted {
+    Ok(MountedFileSystem {
         source,
         mountpoint,
         file_system,
@@ -117,7 +117,7 @@ fn config(options: &MountOptions, source: &str, read_only: bool) -> Config {
 /// Mounts directly, instead of through the `fuser` crate. That crate unmounts by path on drop, even if another mount has taken the
 /// path by then.
 fn mount_as_root(
-    server: Server,
+    server: FuseServer,
     mountpoint: &Path,
     source: &str,
     config: &Config,
@@ -187,7 +187,7 @@ fn is_on_top(source: &str) -> bool {
 }
 
 /// Unmounts whatever is at a mount point, such as the stale mount of a killed process. Finding nothing is no error.
-pub fn take_away(mountpoint: &Path) {
+pub fn force_unmount(mountpoint: &Path) {
     let _ = detach(mountpoint);
 }
 
@@ -195,7 +195,7 @@ pub fn take_away(mountpoint: &Path) {
 ///
 /// # Errors
 /// When the kernel refuses.
-pub fn take_away_below(folder: &Path) -> io::Result<()> {
+pub fn force_unmount_below(folder: &Path) -> io::Result<()> {
     let folder = folder.canonicalize()?;
     let mounts = std::fs::read("/proc/self/mountinfo")?;
     for line in String::from_utf8_lossy(&mounts).lines() {
@@ -239,7 +239,7 @@ fn fusermount(flags: &str, mountpoint: &Path) -> io::Result<()> {
     }
 }
 
-impl Mounted {
+impl MountedFileSystem {
     /// Where it is mounted.
     #[must_use]
     pub fn mountpoint(&self) -> &Path {
@@ -305,7 +305,7 @@ impl Mounted {
     }
 }
 
-impl Drop for Mounted {
+impl Drop for MountedFileSystem {
     fn drop(&mut self) {
         // There is no caller to report to, and the next mount removes a leftover one.
         let _ = self.detach_now();

@@ -11,7 +11,7 @@ pub struct MountOptions {
     pub threads: usize,
     /// How long the kernel may cache directory entries and attributes. Nothing but this file system changes them.
     pub cached_for: Duration,
-    /// Whether to use direct I/O, for files that change without the kernel's knowledge, as a [`crate::Follower`]'s do. The kernel
+    /// Whether to use direct I/O, for files that change without the kernel's knowledge, as a [`crate::ReaderFileSystem`]'s do. The kernel
     /// then caches neither contents nor missing names. Otherwise it could mix halves of two versions of a page.
     pub direct: bool,
     /// The user shown as the owner of all files that root does not own. Without one, the mount shows the stored owners.

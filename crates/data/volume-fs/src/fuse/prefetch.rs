@@ -16,7 +16,7 @@ const QUEUE_MAX: usize = 16;
 
 /// Reads ahead on a background thread, which ends when this is dropped.
 pub(super) struct Prefetcher {
-    streams: Mutex<Streams>,
+    streams: Mutex<SequentialReads>,
     queue: SyncSender<(Ino, u64)>,
 }
 
@@ -54,26 +54,28 @@ impl Prefetcher {
 
 /// Recent sequential read streams, the newest first.
 #[derive(Default)]
-struct Streams(VecDeque<Stream>);
+struct SequentialReads(VecDeque<SequentialRead>);
 
-struct Stream {
+struct SequentialRead {
     ino: Ino,
     read: Range<u64>,
     next_step: u64,
 }
 
-impl Streams {
+impl SequentialReads {
     /// Records a read of a file, and returns the chunks to prefetch if the file is being read sequentially.
     fn note(&mut self, ino: Ino, read: Range<u64>) -> Range<u64> {
         let known = self
             .0
             .iter()
             .position(|stream| stream.ino == ino && stream.read.end == read.start);
-        let mut stream = known.and_then(|at| self.0.remove(at)).unwrap_or(Stream {
-            ino,
-            read: read.clone(),
-            next_step: 0,
-        });
+        let mut stream = known
+            .and_then(|at| self.0.remove(at))
+            .unwrap_or(SequentialRead {
+                ino,
+                read: read.clone(),
+                next_step: 0,
+            });
         stream.read.end = read.end;
         let mut steps = 0..0;
         if read.start - stream.read.start >= STEP_BYTES {
@@ -92,7 +94,7 @@ mod tests {
     use super::*;
 
     fn steps_after(blocks: impl Iterator<Item = u64>) -> Vec<u64> {
-        let mut streams = Streams::default();
+        let mut streams = SequentialReads::default();
         let bytes = STEP_BYTES / 4;
         blocks
             .flat_map(|block| streams.note(Ino::ROOT, block * bytes..(block + 1) * bytes))

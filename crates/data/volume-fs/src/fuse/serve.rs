@@ -16,39 +16,39 @@ use fuser::{
     XattrFlags,
 };
 
-use super::kernel::{REQUEST_BYTES_MAX, negotiate};
+use super::blocking_requests::BlockingRequestRunner;
+use super::kernel_features::{REQUEST_BYTES_MAX, negotiate};
 use super::options::{MountOptions, MountUser};
 use super::prefetch::Prefetcher;
 use super::translate::{
     absent, allocation, empty, errno, ino, kind, permissions, sought, time, type_bits,
 };
-use super::waiting::Waiting;
 use crate::error::FsError;
-use crate::filesystem::{FileSystem, RenameHow, SetAttributes};
-use crate::inode::Attributes;
+use crate::filesystem::{FileSystem, RenameMode, SetAttributes};
+use crate::inode::FileAttributes;
 
 const NAME_BYTES_MAX: u32 = 255;
 const DIRECT: FopenFlags = FopenFlags::FOPEN_DIRECT_IO.union(FopenFlags::FOPEN_NOFLUSH);
 const GENERATION: Generation = Generation(0);
 
-pub(super) struct Server {
+pub(super) struct FuseServer {
     fs: Arc<FileSystem>,
     cached_for: Duration,
     direct: bool,
     pub(super) user: Option<MountUser>,
-    waiting: Waiting,
+    waiting: BlockingRequestRunner,
     prefetcher: Prefetcher,
 }
 
-impl Server {
-    pub(super) fn new(fs: Arc<FileSystem>, options: &MountOptions) -> Server {
-        Server {
+impl FuseServer {
+    pub(super) fn new(fs: Arc<FileSystem>, options: &MountOptions) -> FuseServer {
+        FuseServer {
             prefetcher: Prefetcher::start(&fs),
             fs,
             cached_for: options.cached_for,
             direct: options.direct,
             user: options.user,
-            waiting: Waiting::new(options.threads),
+            waiting: BlockingRequestRunner::new(options.threads),
         }
     }
 
@@ -68,14 +68,14 @@ impl Server {
         self.fs.thread_moved_on(request.pid());
     }
 
-    fn entry(&self, reply: ReplyEntry, made: Result<Attributes, FsError>) {
+    fn entry(&self, reply: ReplyEntry, made: Result<FileAttributes, FsError>) {
         match made {
             Ok(attributes) => reply.entry(&self.cached_for, &self.attr(&attributes), GENERATION),
             Err(error) => reply.error(errno(&error)),
         }
     }
 
-    fn attributes(&self, reply: ReplyAttr, found: Result<Attributes, FsError>) {
+    fn attributes(&self, reply: ReplyAttr, found: Result<FileAttributes, FsError>) {
         match found {
             Ok(attributes) => reply.attr(&self.cached_for, &self.attr(&attributes)),
             Err(error) => reply.error(errno(&error)),
@@ -83,7 +83,7 @@ impl Server {
     }
 }
 
-impl Filesystem for Server {
+impl Filesystem for FuseServer {
     fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
         negotiate(config)
     }
@@ -225,9 +225,9 @@ impl Filesystem for Server {
     ) {
         self.moved_on(request);
         let how = match flags {
-            flags if flags.is_empty() => RenameHow::Replace,
-            RenameFlags::RENAME_NOREPLACE => RenameHow::NoReplace,
-            RenameFlags::RENAME_EXCHANGE => RenameHow::Exchange,
+            flags if flags.is_empty() => RenameMode::Replace,
+            RenameFlags::RENAME_NOREPLACE => RenameMode::NoReplace,
+            RenameFlags::RENAME_EXCHANGE => RenameMode::Exchange,
             _ => return reply.error(Errno::EINVAL),
         };
         let from = (ino(parent), name.as_bytes());

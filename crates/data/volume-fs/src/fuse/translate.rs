@@ -6,8 +6,8 @@ use fuser::{Errno, FileAttr, FileType, INodeNo, Mode, ReplyEmpty, TimeOrNow, Whe
 use nix::libc;
 
 use crate::error::FsError;
-use crate::filesystem::{AllocateHow, Seek};
-use crate::inode::{Attributes, Ino};
+use crate::filesystem::{FallocateMode, SeekTarget};
+use crate::inode::{FileAttributes, Ino};
 
 pub(super) fn errno(error: &FsError) -> Errno {
     match error {
@@ -55,7 +55,7 @@ pub(super) fn permissions(mode: Mode) -> u32 {
     mode.bits().into()
 }
 
-pub(super) fn attr(attributes: &Attributes) -> FileAttr {
+pub(super) fn attr(attributes: &FileAttributes) -> FileAttr {
     FileAttr {
         ino: INodeNo(attributes.ino.0),
         size: attributes.size,
@@ -109,21 +109,21 @@ pub(super) fn ino(number: INodeNo) -> Ino {
 }
 
 /// The meaning of `fallocate`'s mode, if it is supported.
-pub(super) fn allocation(mode: i32) -> Option<AllocateHow> {
+pub(super) fn allocation(mode: i32) -> Option<FallocateMode> {
     let keep = mode & libc::FALLOC_FL_KEEP_SIZE != 0;
     match mode & !libc::FALLOC_FL_KEEP_SIZE {
-        0 if keep => Some(AllocateHow::KeepSize),
-        0 => Some(AllocateHow::Grow),
-        libc::FALLOC_FL_PUNCH_HOLE if keep => Some(AllocateHow::PunchHole),
-        libc::FALLOC_FL_ZERO_RANGE => Some(AllocateHow::ZeroRange { grow: !keep }),
+        0 if keep => Some(FallocateMode::KeepSize),
+        0 => Some(FallocateMode::Grow),
+        libc::FALLOC_FL_PUNCH_HOLE if keep => Some(FallocateMode::PunchHole),
+        libc::FALLOC_FL_ZERO_RANGE => Some(FallocateMode::ZeroRange { grow: !keep }),
         _ => None,
     }
 }
 
-pub(super) fn sought(whence: Whence) -> Seek {
+pub(super) fn sought(whence: Whence) -> SeekTarget {
     match whence {
-        Whence::Data => Seek::Data,
-        Whence::Hole => Seek::Hole,
+        Whence::Data => SeekTarget::Data,
+        Whence::Hole => SeekTarget::Hole,
     }
 }
 

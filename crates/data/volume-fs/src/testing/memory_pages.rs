@@ -5,7 +5,7 @@ use std::sync::{Condvar, Mutex, MutexGuard};
 
 use bytes::{Bytes, BytesMut};
 use quorate_volume::protocol::{Lsn, PageId};
-use quorate_volume::{Content, PageWrite, Pages, PagesError, Point};
+use quorate_volume::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent};
 
 /// An in-memory volume for tests. A simulated crash keeps a prefix of the write batches, which ends at a consistency point and
 /// includes all synced batches.
@@ -13,22 +13,22 @@ pub struct MemoryPages {
     page_bytes: usize,
     pages_max: u64,
     remembers: bool,
-    inner: Mutex<Inner>,
+    inner: Mutex<MemoryPagesState>,
     point_set: Condvar,
 }
 
 #[derive(Clone, Default)]
-struct Inner {
+struct MemoryPagesState {
     /// The pages' content before the first recorded write.
     base: HashMap<PageId, Bytes>,
     pages: HashMap<PageId, Bytes>,
-    units: Vec<(Vec<PageWrite>, Point)>,
+    units: Vec<(Vec<PageWrite>, ConsistencyPointFlag)>,
     last: u64,
     /// The last write batch that ended at a consistency point.
     point: u64,
     /// The number of the last synced write batch. All batches up to it survive a crash.
     synced: u64,
-    refusal: Option<PagesError>,
+    refusal: Option<PageIoError>,
 }
 
 impl MemoryPages {
@@ -46,7 +46,7 @@ impl MemoryPages {
 
     /// An empty volume that keeps no write history.
     #[must_use]
-    pub fn forgetful(page_bytes: usize, pages_max: u64) -> MemoryPages {
+    pub fn without_history(page_bytes: usize, pages_max: u64) -> MemoryPages {
         MemoryPages {
             remembers: false,
             ..MemoryPages::new(page_bytes, pages_max)
@@ -61,7 +61,7 @@ impl MemoryPages {
 
     /// The atomic write batches from index `from` on.
     #[must_use]
-    pub fn units_from(&self, from: usize) -> Vec<(Vec<PageWrite>, Point)> {
+    pub fn units_from(&self, from: usize) -> Vec<(Vec<PageWrite>, ConsistencyPointFlag)> {
         self.lock().units[from..].to_vec()
     }
 
@@ -78,8 +78,8 @@ impl MemoryPages {
         let writes = inner.units.iter().flat_map(|(writes, _)| writes);
         writes
             .map(|write| match &write.content {
-                Content::Bytes { data, .. } => data.len(),
-                Content::Discard => 0,
+                PageWriteContent::Bytes { data, .. } => data.len(),
+                PageWriteContent::Discard => 0,
             })
             .sum()
     }
@@ -88,7 +88,8 @@ impl MemoryPages {
     #[must_use]
     pub fn crash_points(&self, synced: usize) -> Vec<usize> {
         let inner = self.lock();
-        let whole = |at: &usize| *at == 0 || inner.units[at - 1].1 == Point::Consistent;
+        let whole =
+            |at: &usize| *at == 0 || inner.units[at - 1].1 == ConsistencyPointFlag::Consistent;
         (synced..=inner.units.len()).filter(whole).collect()
     }
 
@@ -102,10 +103,10 @@ impl MemoryPages {
                 apply(&mut pages, write, self.page_bytes);
             }
         }
-        let inner = Inner {
+        let inner = MemoryPagesState {
             base: pages.clone(),
             pages,
-            ..Inner::default()
+            ..MemoryPagesState::default()
         };
         MemoryPages {
             inner: Mutex::new(inner),
@@ -114,20 +115,20 @@ impl MemoryPages {
     }
 
     /// Injects a fault: every write and sync fails with this error from here on. None ends the fault.
-    pub fn refuse(&self, refusal: Option<PagesError>) {
+    pub fn refuse(&self, refusal: Option<PageIoError>) {
         self.lock().refusal = refusal;
         self.point_set.notify_all();
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inner> {
+    fn lock(&self) -> MutexGuard<'_, MemoryPagesState> {
         self.inner.lock().expect("nobody panics half done")
     }
 
-    fn check(&self, write: &PageWrite) -> Result<(), PagesError> {
+    fn check(&self, write: &PageWrite) -> Result<(), PageIoError> {
         if write.page.0 >= self.pages_max {
-            return Err(PagesError::BeyondEnd(write.page));
+            return Err(PageIoError::BeyondEnd(write.page));
         }
-        if let Content::Bytes { offset, data } = &write.content {
+        if let PageWriteContent::Bytes { offset, data } = &write.content {
             assert!(offset + data.len() <= self.page_bytes, "within the page");
         }
         Ok(())
@@ -136,13 +137,13 @@ impl MemoryPages {
 
 fn apply(pages: &mut HashMap<PageId, Bytes>, write: &PageWrite, page_bytes: usize) {
     match &write.content {
-        Content::Discard => {
+        PageWriteContent::Discard => {
             pages.remove(&write.page);
         }
-        Content::Bytes { data, .. } if data.len() == page_bytes => {
+        PageWriteContent::Bytes { data, .. } if data.len() == page_bytes => {
             pages.insert(write.page, data.clone());
         }
-        Content::Bytes { offset, data } => {
+        PageWriteContent::Bytes { offset, data } => {
             let mut page = match pages.remove(&write.page) {
                 Some(page) => page.try_into_mut().unwrap_or_else(BytesMut::from),
                 None => BytesMut::zeroed(page_bytes),
@@ -153,7 +154,7 @@ fn apply(pages: &mut HashMap<PageId, Bytes>, write: &PageWrite, page_bytes: usiz
     }
 }
 
-impl Pages for MemoryPages {
+impl PageDevice for MemoryPages {
     fn page_bytes(&self) -> usize {
         self.page_bytes
     }
@@ -162,15 +163,19 @@ impl Pages for MemoryPages {
         self.pages_max
     }
 
-    fn read(&self, page: PageId) -> Result<Bytes, PagesError> {
+    fn read(&self, page: PageId) -> Result<Bytes, PageIoError> {
         if page.0 >= self.pages_max {
-            return Err(PagesError::BeyondEnd(page));
+            return Err(PageIoError::BeyondEnd(page));
         }
         let found = self.lock().pages.get(&page).cloned();
         Ok(found.unwrap_or_else(|| BytesMut::zeroed(self.page_bytes).freeze()))
     }
 
-    fn write(&self, writes: Vec<PageWrite>, point: Point) -> Result<Lsn, PagesError> {
+    fn write(
+        &self,
+        writes: Vec<PageWrite>,
+        point: ConsistencyPointFlag,
+    ) -> Result<Lsn, PageIoError> {
         let mut inner = self.lock();
         if let Some(refusal) = &inner.refusal {
             return Err(refusal.clone());
@@ -182,7 +187,7 @@ impl Pages for MemoryPages {
             apply(&mut inner.pages, write, self.page_bytes);
         }
         inner.last += 1;
-        if point == Point::Consistent {
+        if point == ConsistencyPointFlag::Consistent {
             inner.point = inner.last;
             self.point_set.notify_all();
         }
@@ -192,7 +197,7 @@ impl Pages for MemoryPages {
         Ok(Lsn(inner.last))
     }
 
-    fn sync(&self, lsn: Lsn) -> Result<(), PagesError> {
+    fn sync(&self, lsn: Lsn) -> Result<(), PageIoError> {
         let mut inner = self.lock();
         loop {
             if let Some(refusal) = &inner.refusal {
@@ -210,7 +215,7 @@ impl Pages for MemoryPages {
             let whole = |at: u64| {
                 at == 0 || {
                     let at = usize::try_from(at).expect("units are in memory");
-                    inner.units[at - 1].1 == Point::Consistent
+                    inner.units[at - 1].1 == ConsistencyPointFlag::Consistent
                 }
             };
             while !whole(reached) {

@@ -47,15 +47,15 @@ pub(crate) fn init(data: &Path) {
     run(&mut init);
 }
 
-pub(crate) struct Engine {
+pub(crate) struct TestPostgres {
     process: Child,
     port: u16,
     pub(crate) log: PathBuf,
 }
 
-impl Engine {
+impl TestPostgres {
     /// Starts a test PostgreSQL server on the data folder `data`, and waits until it answers.
-    pub(crate) fn start(data: &Path, logs: &Path, settings: &[&str]) -> Engine {
+    pub(crate) fn start(data: &Path, logs: &Path, settings: &[&str]) -> TestPostgres {
         let port = quorate_base::reserve_loopback_port().unwrap().port();
         let log = logs.join(format!("postgres-{port}.log"));
         let mut postgres = command("postgres");
@@ -69,7 +69,7 @@ impl Engine {
             .stdout(Stdio::null())
             .stdin(Stdio::null());
         let process = postgres.spawn().unwrap();
-        let mut engine = Engine { process, port, log };
+        let mut engine = TestPostgres { process, port, log };
         let deadline = Instant::now() + Duration::from_secs(120);
         while !engine.answers() {
             let ended = engine.process.try_wait().unwrap();
@@ -128,7 +128,7 @@ impl Engine {
     }
 }
 
-impl Drop for Engine {
+impl Drop for TestPostgres {
     fn drop(&mut self) {
         if let Ok(None) = self.process.try_wait() {
             self.signal(nix::sys::signal::Signal::SIGQUIT);

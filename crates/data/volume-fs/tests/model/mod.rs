@@ -5,82 +5,95 @@ use std::sync::Arc;
 
 use quorate_volume_fs::{FileSystem, FsError, Ino};
 
-pub(crate) type Id = u64;
-pub(crate) const ROOT: Id = 1;
+pub(crate) type ModelInodeId = u64;
+pub(crate) const ROOT: ModelInodeId = 1;
 
 #[derive(Clone, Debug)]
-pub(crate) enum Node {
+pub(crate) enum ModelInode {
     File(Arc<Vec<u8>>),
-    Folder(BTreeMap<String, Id>),
+    Folder(BTreeMap<String, ModelInodeId>),
     Link(String),
 }
 
 /// The reference model of a file system: its files, folders and links by inode number.
 #[derive(Clone, Debug)]
-pub(crate) struct Model {
-    pub(crate) nodes: HashMap<Id, Node>,
+pub(crate) struct FileSystemModel {
+    pub(crate) nodes: HashMap<ModelInodeId, ModelInode>,
 }
 
-impl Model {
-    pub(crate) fn new() -> Model {
-        let root = Node::Folder(BTreeMap::new());
-        Model {
+impl FileSystemModel {
+    pub(crate) fn new() -> FileSystemModel {
+        let root = ModelInode::Folder(BTreeMap::new());
+        FileSystemModel {
             nodes: HashMap::from([(ROOT, root)]),
         }
     }
 
-    pub(crate) fn folder(&mut self, id: Id) -> &mut BTreeMap<String, Id> {
+    pub(crate) fn folder(&mut self, id: ModelInodeId) -> &mut BTreeMap<String, ModelInodeId> {
         match self.nodes.get_mut(&id) {
-            Some(Node::Folder(entries)) => entries,
+            Some(ModelInode::Folder(entries)) => entries,
             other => panic!("{id} is no folder: {other:?}"),
         }
     }
 
-    pub(crate) fn data(&mut self, id: Id) -> &mut Vec<u8> {
+    pub(crate) fn data(&mut self, id: ModelInodeId) -> &mut Vec<u8> {
         match self.nodes.get_mut(&id) {
-            Some(Node::File(data)) => Arc::make_mut(data),
+            Some(ModelInode::File(data)) => Arc::make_mut(data),
             other => panic!("{id} is no file: {other:?}"),
         }
     }
 
-    fn is_folder(&self, id: Id) -> bool {
-        matches!(self.nodes[&id], Node::Folder(_))
+    fn is_folder(&self, id: ModelInodeId) -> bool {
+        matches!(self.nodes[&id], ModelInode::Folder(_))
     }
 
-    fn is_empty(&self, id: Id) -> bool {
-        matches!(&self.nodes[&id], Node::Folder(entries) if entries.is_empty())
+    fn is_empty(&self, id: ModelInodeId) -> bool {
+        matches!(&self.nodes[&id], ModelInode::Folder(entries) if entries.is_empty())
     }
 
-    pub(crate) fn links(&self, id: Id) -> u32 {
+    pub(crate) fn links(&self, id: ModelInodeId) -> u32 {
         let folders = self.nodes.values().filter_map(|node| match node {
-            Node::Folder(entries) => Some(entries),
+            ModelInode::Folder(entries) => Some(entries),
             _ => None,
         });
         let names = folders.flat_map(|entries| entries.values());
         u32::try_from(names.filter(|other| **other == id).count()).unwrap()
     }
 
-    fn lies_in(&self, id: Id, above: Id) -> bool {
+    fn lies_in(&self, id: ModelInodeId, above: ModelInodeId) -> bool {
         id == above
             || match &self.nodes[&above] {
-                Node::Folder(entries) => entries.values().any(|inner| self.lies_in(id, *inner)),
+                ModelInode::Folder(entries) => {
+                    entries.values().any(|inner| self.lies_in(id, *inner))
+                }
                 _ => false,
             }
     }
 
-    pub(crate) fn make(&mut self, parent: Id, name: &str, id: Id, node: Node) {
+    pub(crate) fn make(
+        &mut self,
+        parent: ModelInodeId,
+        name: &str,
+        id: ModelInodeId,
+        node: ModelInode,
+    ) {
         self.folder(parent).insert(name.to_owned(), id);
         self.nodes.insert(id, node);
     }
 
-    pub(crate) fn check_new(&mut self, parent: Id, name: &str) -> Result<(), FsError> {
+    pub(crate) fn check_new(&mut self, parent: ModelInodeId, name: &str) -> Result<(), FsError> {
         match self.folder(parent).contains_key(name) {
             true => Err(FsError::Exists),
             false => Ok(()),
         }
     }
 
-    pub(crate) fn link(&mut self, id: Id, parent: Id, name: &str) -> Result<(), FsError> {
+    pub(crate) fn link(
+        &mut self,
+        id: ModelInodeId,
+        parent: ModelInodeId,
+        name: &str,
+    ) -> Result<(), FsError> {
         if self.is_folder(id) {
             return Err(FsError::NotPermitted);
         }
@@ -89,7 +102,11 @@ impl Model {
         Ok(())
     }
 
-    pub(crate) fn unlink(&mut self, parent: Id, name: &str) -> Result<Id, FsError> {
+    pub(crate) fn unlink(
+        &mut self,
+        parent: ModelInodeId,
+        name: &str,
+    ) -> Result<ModelInodeId, FsError> {
         let id = *self.folder(parent).get(name).ok_or(FsError::NotFound)?;
         if self.is_folder(id) {
             return Err(FsError::IsFolder);
@@ -98,7 +115,11 @@ impl Model {
         Ok(id)
     }
 
-    pub(crate) fn remove_folder(&mut self, parent: Id, name: &str) -> Result<(), FsError> {
+    pub(crate) fn remove_folder(
+        &mut self,
+        parent: ModelInodeId,
+        name: &str,
+    ) -> Result<(), FsError> {
         let id = *self.folder(parent).get(name).ok_or(FsError::NotFound)?;
         if !self.is_folder(id) {
             return Err(FsError::NotFolder);
@@ -114,10 +135,10 @@ impl Model {
     /// Renames a file or folder in the model file system, and returns the inode that it replaced, if any.
     pub(crate) fn rename(
         &mut self,
-        (parent, name): (Id, &str),
-        (new_parent, new_name): (Id, &str),
+        (parent, name): (ModelInodeId, &str),
+        (new_parent, new_name): (ModelInodeId, &str),
         exchange: bool,
-    ) -> Result<Option<Id>, FsError> {
+    ) -> Result<Option<ModelInodeId>, FsError> {
         let from = *self.folder(parent).get(name).ok_or(FsError::NotFound)?;
         let to = self.folder(new_parent).get(new_name).copied();
         if self.lies_in(new_parent, from) && self.is_folder(from) {
@@ -154,9 +175,9 @@ impl Model {
     }
 
     /// Removes the inodes that have no links and are not in `open`.
-    pub(crate) fn reap(&mut self, open: &[Id]) {
-        let gone = |id: &Id| *id != ROOT && !open.contains(id) && self.links(*id) == 0;
-        let gone: Vec<Id> = self.nodes.keys().copied().filter(gone).collect();
+    pub(crate) fn reap(&mut self, open: &[ModelInodeId]) {
+        let gone = |id: &ModelInodeId| *id != ROOT && !open.contains(id) && self.links(*id) == 0;
+        let gone: Vec<ModelInodeId> = self.nodes.keys().copied().filter(gone).collect();
         for id in gone {
             self.nodes.remove(&id);
         }
@@ -169,9 +190,9 @@ impl Model {
         fs.check().unwrap();
     }
 
-    fn assert_folder(&self, fs: &FileSystem, folder: Id, seen: &mut usize) {
+    fn assert_folder(&self, fs: &FileSystem, folder: ModelInodeId, seen: &mut usize) {
         *seen += 1;
-        let Node::Folder(expected) = &self.nodes[&folder] else {
+        let ModelInode::Folder(expected) = &self.nodes[&folder] else {
             panic!("{folder} is no folder");
         };
         let mut entries = fs.entries(Ino(folder)).unwrap();
@@ -180,17 +201,17 @@ impl Model {
             let name = String::from_utf8(entry.name.clone()).unwrap();
             (name, entry.attributes.ino.0)
         });
-        let found: Vec<(String, Id)> = found.collect();
-        let expected: Vec<(String, Id)> = expected.clone().into_iter().collect();
+        let found: Vec<(String, ModelInodeId)> = found.collect();
+        let expected: Vec<(String, ModelInodeId)> = expected.clone().into_iter().collect();
         assert_eq!(found, expected, "folder {folder}");
         for entry in entries {
             let id = entry.attributes.ino.0;
             match &self.nodes[&id] {
-                Node::Folder(_) => self.assert_folder(fs, id, seen),
-                Node::Link(target) => {
+                ModelInode::Folder(_) => self.assert_folder(fs, id, seen),
+                ModelInode::Link(target) => {
                     assert_eq!(fs.read_link(Ino(id)).unwrap(), target.as_bytes());
                 }
-                Node::File(data) => {
+                ModelInode::File(data) => {
                     assert_eq!(entry.attributes.links, self.links(id));
                     assert_eq!(entry.attributes.size, data.len() as u64);
                     let found = fs.read(Ino(id), 0, 1 << 30).unwrap();

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_volume::Pages;
-use quorate_volume_fs::fuse::{MountError, MountOptions, Mounted, mount, supported};
+use quorate_volume::PageDevice;
+use quorate_volume_fs::fuse::{MountError, MountOptions, MountedFileSystem, mount, supported};
 use quorate_volume_fs::testing::MemoryPages;
 use quorate_volume_fs::{FileSystem, Ino, SetAttributes};
 
@@ -22,7 +22,7 @@ pub(crate) fn can_mount() -> bool {
 }
 
 /// Opens or formats a file system in which the tests' user may write. A new one belongs to root.
-pub(crate) fn open_as_owner(pages: Arc<dyn Pages>) -> Arc<FileSystem> {
+pub(crate) fn open_as_owner(pages: Arc<dyn PageDevice>) -> Arc<FileSystem> {
     let file_system = FileSystem::open_or_format(pages).unwrap();
     let user = nix::unistd::geteuid();
     if !user.is_root() {
@@ -36,7 +36,7 @@ pub(crate) fn open_as_owner(pages: Arc<dyn Pages>) -> Arc<FileSystem> {
 }
 
 /// `cargo test` runs all tests in one process. A child that another test starts holds this test's files until its `exec`.
-pub(crate) fn unmount_when_idle(mounted: &mut Mounted) {
+pub(crate) fn unmount_when_idle(mounted: &mut MountedFileSystem) {
     let deadline = Instant::now() + Duration::from_secs(20);
     loop {
         match mounted.unmount() {
@@ -48,20 +48,20 @@ pub(crate) fn unmount_when_idle(mounted: &mut Mounted) {
     }
 }
 
-pub(crate) struct Place {
+pub(crate) struct TestMount {
     pub(crate) pages: Arc<MemoryPages>,
-    mounted: Option<Mounted>,
+    mounted: Option<MountedFileSystem>,
     folder: tempfile::TempDir,
 }
 
-impl Place {
+impl TestMount {
     /// Mounts the file system in these pages. Formats them first if they are empty.
-    pub(crate) fn new(pages: MemoryPages) -> Place {
+    pub(crate) fn new(pages: MemoryPages) -> TestMount {
         let folder = tempfile::Builder::new()
             .prefix("quorate-test-volume-fs-")
             .tempdir()
             .unwrap();
-        let mut place = Place {
+        let mut place = TestMount {
             pages: Arc::new(pages),
             mounted: None,
             folder,
@@ -71,8 +71,8 @@ impl Place {
         place
     }
 
-    pub(crate) fn empty() -> Place {
-        Place::new(MemoryPages::new(8192, 1 << 20))
+    pub(crate) fn empty() -> TestMount {
+        TestMount::new(MemoryPages::new(8192, 1 << 20))
     }
 
     pub(crate) fn mount(&mut self) {
@@ -98,7 +98,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for TestMount {
     fn drop(&mut self) {
         // Unmount before the temporary folder is removed, or the removal would empty the mounted file system.
         self.mounted = None;

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_base::Boxed;
+use quorate_base::BoxedFuture;
 
-use crate::host::cell::Cell;
+use crate::host::hosted_segment::HostedSegment;
 use crate::host::segment_host::SegmentHost;
-use crate::protocol::{Lsn, PageId, PagesDuty, SegmentId, Stored, VolumeId};
-use crate::store::{Keep, StoreError};
+use crate::protocol::{ChangesToPersist, Lsn, PageId, SegmentId, SegmentPagesAction, VolumeId};
+use crate::store::{LsnsToRetain, StoreError};
 
 /// Interval between polls for records to coalesce.
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -27,13 +27,13 @@ const RECLAIM_FOR: Duration = Duration::from_millis(250);
 const FOLDED_PAGES: usize = 1_024;
 
 /// A segment's offset in the coalescing schedule, in polls. It staggers nodes that were started together.
-fn turn_of(segment: &SegmentId) -> u64 {
+fn schedule_offset(segment: &SegmentId) -> u64 {
     (u64::from(segment.copy) * TURNS_APART + u64::from(segment.group.0)) % POLLS_UNTIL_ALL
 }
 
 impl SegmentHost {
     /// Runs the endless background loop that applies log records to pages, and scrubs pages for corruption.
-    pub fn run_upkeep(self: Arc<Self>) -> Boxed<'static, ()> {
+    pub fn run_upkeep(self: Arc<Self>) -> BoxedFuture<'static, ()> {
         Box::pin(async move {
             let mut polls = 0_u64;
             let mut scrubbed: Option<(usize, PageId)> = None;
@@ -45,9 +45,10 @@ impl SegmentHost {
                 for cell in self.cells() {
                     let usage = self.store.usage(&cell.id);
                     let waiting = usage.map_or(0, |usage| usage.waiting_bytes);
-                    let is_turn = (polls + turn_of(&cell.id)).is_multiple_of(POLLS_UNTIL_ALL);
+                    let is_turn =
+                        (polls + schedule_offset(&cell.id)).is_multiple_of(POLLS_UNTIL_ALL);
                     let is_due = waiting >= COALESCE_BYTES || is_turn;
-                    let relies = matches!(self.pages_duty(&cell.id), PagesDuty::RelyOn(_));
+                    let relies = matches!(self.pages_duty(&cell.id), SegmentPagesAction::RelyOn(_));
                     if is_due || relies {
                         self.coalesce(&cell).await;
                     }
@@ -63,7 +64,7 @@ impl SegmentHost {
 
     /// Applies all eligible log records to their pages immediately.
     pub async fn coalesce_now(&self) {
-        let _hurry = self.store.hurry();
+        let _hurry = self.store.suspend_throttling();
         for cell in self.cells() {
             self.coalesce(&cell).await;
         }
@@ -82,24 +83,24 @@ impl SegmentHost {
         }
     }
 
-    pub(super) async fn coalesce(&self, cell: &Arc<Cell>) {
+    pub(super) async fn coalesce(&self, cell: &Arc<HostedSegment>) {
         if cell.lock().pulling && cell.rebasing.try_lock().is_err() {
             // Skip a segment that is being rebuilt. Waiting for its lock could hold up the other segments for minutes.
             return;
         }
         let _rebasing = cell.rebasing.lock().await;
         match self.pages_duty(&cell.id) {
-            PagesDuty::Coalesce => self.coalesce_own(cell).await,
-            PagesDuty::RelyOn(page_holder) => {
+            SegmentPagesAction::Coalesce => self.coalesce_own(cell).await,
+            SegmentPagesAction::RelyOn(page_holder) => {
                 if let Err(e) = self.rely_on(cell, page_holder).await {
                     tracing::error!(segment = %cell.id, error = %e, "records that are in pages could not be dropped");
                 }
             }
-            PagesDuty::Fetch | PagesDuty::Wait => {}
+            SegmentPagesAction::Fetch | SegmentPagesAction::Wait => {}
         }
     }
 
-    async fn coalesce_own(&self, cell: &Arc<Cell>) {
+    async fn coalesce_own(&self, cell: &Arc<HostedSegment>) {
         let (up_to, points, handed) = {
             let mut state = cell.lock();
             if state.is_pinned() {
@@ -120,11 +121,11 @@ impl SegmentHost {
                 .filter(|point| *point < up_to)
                 .collect();
             // Persist the state first: after a crash, the pages' base LSN must not be above the stored VDL.
-            let stored = Stored {
+            let stored = ChangesToPersist {
                 state: true,
-                ..Stored::default()
+                ..ChangesToPersist::default()
             };
-            if let Err(e) = cell.hand_over(&mut state, &self.store, &stored, &[]) {
+            if let Err(e) = cell.persist_changes(&mut state, &self.store, &stored, &[]) {
                 return tracing::error!(segment = %cell.id, error = %e, "records could not be coalesced into pages");
             }
             (up_to, points, state.handed)
@@ -134,7 +135,7 @@ impl SegmentHost {
         }
         let store = self.store.clone();
         let segment = cell.id.clone();
-        let keep = Keep {
+        let keep = LsnsToRetain {
             from: up_to,
             points,
         };
@@ -218,7 +219,7 @@ impl SegmentHost {
 
     async fn scrub_part(
         &self,
-        cell: &Arc<Cell>,
+        cell: &Arc<HostedSegment>,
         from: PageId,
     ) -> Result<(usize, Option<PageId>), StoreError> {
         let (store, segment) = (self.store.clone(), cell.id.clone());

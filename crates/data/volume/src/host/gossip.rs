@@ -5,15 +5,17 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use quorate_base::Boxed;
+use quorate_base::BoxedFuture;
 
-use crate::calls::{PULL, PullFrom, Pulled, PulledRecords, SegmentError};
-use crate::host::cell::{Cell, disk};
-use crate::host::fill::CALL_TIMEOUT;
+use crate::host::hosted_segment::{HostedSegment, disk};
+use crate::host::rebuild::CALL_TIMEOUT;
 use crate::host::segment_host::SegmentHost;
-use crate::layout::Place;
-use crate::protocol::{PagesDuty, SegmentId};
-use crate::store::Following;
+use crate::layout::SegmentLocation;
+use crate::protocol::{SegmentId, SegmentPagesAction};
+use crate::segment_rpc::{
+    PULL, PulledRecords, RecordPullRequest, RecordPullResponse, SegmentError,
+};
+use crate::store::RecordsAfterLsn;
 
 /// Maximum interval between polls for segments' missing records.
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -25,11 +27,11 @@ const PULLED_BYTES_MAX: usize = 4 << 20;
 
 impl SegmentHost {
     /// Runs the endless gossip loop, in which segments pull their missing log records from peers.
-    pub fn run_gossip(self: Arc<Self>) -> Boxed<'static, ()> {
+    pub fn run_gossip(self: Arc<Self>) -> BoxedFuture<'static, ()> {
         Box::pin(async move {
             loop {
                 for cell in self.cells() {
-                    let lacks_pages = self.pages_duty(&cell.id) == PagesDuty::Fetch;
+                    let lacks_pages = self.pages_duty(&cell.id) == SegmentPagesAction::Fetch;
                     let mut state = cell.lock();
                     let lacks =
                         state.trouble.is_none() && (lacks_pages || state.core.lacks_records());
@@ -47,8 +49,8 @@ impl SegmentHost {
     }
 
     /// Catches a segment up from its peers. Copies pages only if no peer still has the missing log records.
-    async fn pull(self: Arc<Self>, cell: Arc<Cell>) {
-        let _pulling = Pulling(&cell);
+    async fn pull(self: Arc<Self>, cell: Arc<HostedSegment>) {
+        let _pulling = GossipPullGuard(&cell);
         loop {
             let began = Instant::now();
             let mut sources = self.pull_records(&cell, FIRST_TIMEOUT).await;
@@ -56,7 +58,7 @@ impl SegmentHost {
                 // Retry with the full timeout: the only peer that has the records may be slow.
                 sources = self.pull_records(&cell, CALL_TIMEOUT).await;
             }
-            if sources.is_empty() && self.pages_duty(&cell.id) == PagesDuty::Fetch {
+            if sources.is_empty() && self.pages_duty(&cell.id) == SegmentPagesAction::Fetch {
                 sources = self.peers(&cell.id);
             }
             if sources.is_empty() {
@@ -71,7 +73,11 @@ impl SegmentHost {
 
     /// Pulls missing records from one peer after another, until none is missing or no peer helps. Returns the peers that have
     /// coalesced the rest into pages.
-    async fn pull_records(&self, cell: &Cell, timeout: Duration) -> Vec<(SegmentId, Place)> {
+    async fn pull_records(
+        &self,
+        cell: &HostedSegment,
+        timeout: Duration,
+    ) -> Vec<(SegmentId, SegmentLocation)> {
         let mut without_gain = 0;
         let mut in_pages = Vec::new();
         let peers = self.peers(&cell.id);
@@ -82,7 +88,7 @@ impl SegmentHost {
                 (state.core.pull(), state.next_peer)
             };
             let (segment, place) = peers[turn % peers.len()].clone();
-            let question = PullFrom {
+            let question = RecordPullRequest {
                 segment: segment.clone(),
                 pull,
             };
@@ -90,12 +96,14 @@ impl SegmentHost {
                 .caller
                 .call(&place.node, place.address, PULL, &question, timeout);
             let gained = match call.await {
-                Ok(Pulled::Ok(pulled)) if pulled.coalesced => {
+                Ok(RecordPullResponse::Ok(pulled)) if pulled.coalesced => {
                     in_pages.push((segment, place));
                     false
                 }
-                Ok(Pulled::Ok(pulled)) => self.take_pulled(cell, pulled).unwrap_or(false),
-                Ok(Pulled::Err(_)) | Err(_) => false,
+                Ok(RecordPullResponse::Ok(pulled)) => {
+                    self.take_pulled(cell, pulled).unwrap_or(false)
+                }
+                Ok(RecordPullResponse::Err(_)) | Err(_) => false,
             };
             without_gain = if gained { 0 } else { without_gain + 1 };
             if gained || !cell.lock().core.lacks_records() {
@@ -106,7 +114,11 @@ impl SegmentHost {
     }
 
     /// Stores log records pulled from a peer. True if the end of the segment's gapless log advanced.
-    fn take_pulled(&self, cell: &Cell, pulled: PulledRecords) -> Result<bool, SegmentError> {
+    fn take_pulled(
+        &self,
+        cell: &HostedSegment,
+        pulled: PulledRecords,
+    ) -> Result<bool, SegmentError> {
         let mut state = cell.lock();
         let before = state.core.scl();
         let headers = pulled.records.iter().map(|record| &record.header);
@@ -114,16 +126,19 @@ impl SegmentHost {
         let stored = state
             .healthy_core()?
             .pulled(history, headers, pulled.complete);
-        cell.hand_over(&mut state, &self.store, &stored, &pulled.records)?;
+        cell.persist_changes(&mut state, &self.store, &stored, &pulled.records)?;
         Ok(state.core.scl() > before)
     }
 
     /// Handles a peer's gossip request: returns the records after the end of the peer's gapless log (its SCL).
-    pub(super) async fn give_records(self: Arc<Self>, from: PullFrom) -> Result<Pulled, String> {
+    pub(super) async fn give_records(
+        self: Arc<Self>,
+        from: RecordPullRequest,
+    ) -> Result<RecordPullResponse, String> {
         Ok(self.records_for(from).await)
     }
 
-    async fn records_for(&self, from: PullFrom) -> Pulled {
+    async fn records_for(&self, from: RecordPullRequest) -> RecordPullResponse {
         let cell = self.cell(&from.segment)?;
         let (history, complete, handed) = {
             let mut state = cell.lock();
@@ -138,8 +153,8 @@ impl SegmentHost {
             tokio::task::spawn_blocking(move || store.records(&segment, scl, PULLED_BYTES_MAX));
         let following = following.await.expect("reading records does not panic");
         let (records, coalesced) = match following.map_err(|e| disk(&e))? {
-            Following::Records(records) => (records, false),
-            Following::Gone { .. } => (Vec::new(), true),
+            RecordsAfterLsn::Records(records) => (records, false),
+            RecordsAfterLsn::Gone { .. } => (Vec::new(), true),
         };
         // Sync before replying, so that the peer never receives data that this segment could still lose.
         self.store.synced(handed).await.map_err(|e| disk(&e))?;
@@ -153,9 +168,9 @@ impl SegmentHost {
 }
 
 /// A guard that, when dropped, marks the segment as no longer fetching records from peers.
-struct Pulling<'a>(&'a Cell);
+struct GossipPullGuard<'a>(&'a HostedSegment);
 
-impl Drop for Pulling<'_> {
+impl Drop for GossipPullGuard<'_> {
     fn drop(&mut self) {
         self.0.lock().pulling = false;
     }

@@ -1,20 +1,20 @@
 //! The segments on one node. They store log records, serve page reads, fetch missing records from peers, and apply records to
 //! pages.
 
-mod answer;
-mod arrange;
-mod cell;
+mod apply_layout;
 mod coalesce;
-mod fill;
-mod fork;
 mod gossip;
-mod holds;
-mod list;
+mod hosted_segment;
+mod list_pages;
+mod lsn_timestamps;
 mod page_holder;
+mod pinned_lsns;
+mod rebuild;
 mod repair;
+mod rpc_handlers;
+mod segment_clone;
 mod segment_host;
-mod times;
 
-pub use arrange::SegmentInit;
-pub use fork::Fork;
-pub use segment_host::{HostError, SegmentHost};
+pub use apply_layout::SegmentInit;
+pub use segment_clone::CloneOrigin;
+pub use segment_host::{SegmentHost, SegmentHostError};

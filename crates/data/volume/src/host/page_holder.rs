@@ -3,10 +3,12 @@
 
 use std::sync::Arc;
 
-use crate::calls::SegmentError;
-use crate::host::cell::{Cell, disk};
+use crate::host::hosted_segment::{HostedSegment, disk};
 use crate::host::segment_host::SegmentHost;
-use crate::protocol::{PagesDuty, PagesState, SegmentId, Sibling, decide_pages};
+use crate::protocol::{
+    ColocatedSegment, SegmentId, SegmentPagesAction, SegmentPagesState, decide_pages,
+};
+use crate::segment_rpc::SegmentError;
 
 impl SegmentHost {
     /// Whether a segment keeps pages beside its log.
@@ -15,13 +17,13 @@ impl SegmentHost {
         self.store.has_pages(segment)
     }
 
-    pub(super) fn pages_duty(&self, segment: &SegmentId) -> PagesDuty {
-        let cells: Vec<Arc<Cell>> = {
+    pub(super) fn pages_duty(&self, segment: &SegmentId) -> SegmentPagesAction {
+        let cells: Vec<Arc<HostedSegment>> = {
             let cells = self.cells.read().expect("no holder panics");
             let of_group = cells.range(segment.sibling(0)..=segment.sibling(u32::MAX));
             of_group.map(|(_, cell)| cell.clone()).collect()
         };
-        let siblings: Vec<Sibling> = cells
+        let siblings: Vec<ColocatedSegment> = cells
             .iter()
             .filter_map(|cell| self.as_sibling(cell))
             .collect();
@@ -31,17 +33,19 @@ impl SegmentHost {
             .and_then(|layout| layout.groups.get(&segment.group));
         let stays = |copy| group.is_some_and(|group| group.membership.keeps(copy));
         let own = siblings.iter().find(|sibling| sibling.copy == segment.copy);
-        own.map_or(PagesDuty::Wait, |own| decide_pages(*own, &siblings, stays))
+        own.map_or(SegmentPagesAction::Wait, |own| {
+            decide_pages(*own, &siblings, stays)
+        })
     }
 
-    fn as_sibling(&self, cell: &Cell) -> Option<Sibling> {
+    fn as_sibling(&self, cell: &HostedSegment) -> Option<ColocatedSegment> {
         let state = cell.lock();
         let pages = match state.filling {
-            Some(_) => PagesState::Filling,
-            None if self.has_pages(&cell.id) => PagesState::Whole,
-            None => PagesState::Absent,
+            Some(_) => SegmentPagesState::Filling,
+            None if self.has_pages(&cell.id) => SegmentPagesState::Whole,
+            None => SegmentPagesState::Absent,
         };
-        state.trouble.is_none().then(|| Sibling {
+        state.trouble.is_none().then(|| ColocatedSegment {
             copy: cell.id.copy,
             base: state.core.base(),
             pages,
@@ -49,13 +53,18 @@ impl SegmentHost {
     }
 
     /// The segment on this node that serves page reads for `segment`. That is `segment` itself, unless it keeps only its log.
-    pub(super) fn page_holder(&self, segment: &SegmentId) -> Result<Arc<Cell>, SegmentError> {
+    pub(super) fn page_holder(
+        &self,
+        segment: &SegmentId,
+    ) -> Result<Arc<HostedSegment>, SegmentError> {
         let cell = self.cell(segment)?;
         if self.has_pages(segment) {
             return Ok(cell);
         }
         match self.pages_duty(segment) {
-            PagesDuty::RelyOn(page_holder) => self.cell(&segment.sibling(page_holder.copy)),
+            SegmentPagesAction::RelyOn(page_holder) => {
+                self.cell(&segment.sibling(page_holder.copy))
+            }
             _ => Err(SegmentError::Disk(String::from(
                 "the node has only the log of this group",
             ))),
@@ -63,11 +72,11 @@ impl SegmentHost {
     }
 
     /// Drops a segment's pages, since the segment `page_holder` on this node keeps them. Also drops the records that it has
-    /// coalesced. The caller holds `Cell::rebasing`.
+    /// coalesced. The caller holds `HostedSegment::rebasing`.
     pub(super) async fn rely_on(
         &self,
-        cell: &Arc<Cell>,
-        page_holder: Sibling,
+        cell: &Arc<HostedSegment>,
+        page_holder: ColocatedSegment,
     ) -> Result<(), SegmentError> {
         let has_pages = self.has_pages(&cell.id);
         if !has_pages && page_holder.base <= cell.lock().core.base() {

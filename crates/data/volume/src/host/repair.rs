@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::calls::{PagesRead, READ, ReadFrom, SegmentError};
-use crate::host::cell::{Cell, disk};
-use crate::host::fill::CALL_TIMEOUT;
+use crate::host::hosted_segment::{HostedSegment, disk};
+use crate::host::rebuild::CALL_TIMEOUT;
 use crate::host::segment_host::SegmentHost;
 use crate::protocol::{Lsn, PageId};
+use crate::segment_rpc::{PageReadRequest, PageReadResponse, READ, SegmentError};
 
 impl SegmentHost {
     pub(super) async fn repair_page(
         &self,
-        cell: &Arc<Cell>,
+        cell: &Arc<HostedSegment>,
         page: PageId,
         version: Lsn,
     ) -> Result<(), SegmentError> {
@@ -22,7 +22,7 @@ impl SegmentHost {
         let Ok(_one) = cell.mending.try_lock() else {
             return Err(SegmentError::Disk(format!("page {page} is damaged")));
         };
-        let _hurry = self.store.hurry();
+        let _hurry = self.store.suspend_throttling();
         // Ask peers for the page as of the damaged version's LSN, and then as of the newest LSN. They may no longer serve the older
         // LSN, even if the page has not changed since.
         let newest = cell.lock().core.coalescible(Lsn(u64::MAX));
@@ -51,9 +51,9 @@ impl SegmentHost {
         )))
     }
 
-    async fn page_of_peer(&self, cell: &Cell, page: PageId, at: Lsn) -> Option<Bytes> {
+    async fn page_of_peer(&self, cell: &HostedSegment, page: PageId, at: Lsn) -> Option<Bytes> {
         for (segment, place) in self.peers(&cell.id) {
-            let question = ReadFrom {
+            let question = PageReadRequest {
                 segment,
                 pages: vec![page],
                 at,
@@ -61,7 +61,7 @@ impl SegmentHost {
             let call = self
                 .caller
                 .call(&place.node, place.address, READ, &question, CALL_TIMEOUT);
-            if let Ok(PagesRead::Ok(mut read)) = call.await {
+            if let Ok(PageReadResponse::Ok(mut read)) = call.await {
                 return read.pop();
             }
         }

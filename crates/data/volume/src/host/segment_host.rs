@@ -9,22 +9,25 @@ use std::sync::{Arc, Mutex, RwLock};
 use tokio::sync::Notify;
 
 use quorate_base::NodeId;
-use quorate_region::transport::{Caller, Requester, Router};
+use quorate_region::transport::{RpcClient, RpcPeer, RpcRouter};
 
-use crate::calls::{
-    ADOPT, APPEND, AdoptBy, AppendTo, COPY, CopyFrom, HOLD, HoldAt, IS_UNVERIFIED, LIST,
-    LIST_CHANGES, ListFrom, PULL, PullFrom, READ, ReadFrom, SEAL, STATUS, SURVEY, SealOf,
-    SegmentError, SegmentStatus, SurveyOf, TAIL, TIMES, TailAt, TimesAbove,
-};
-use crate::host::cell::{Cell, disk};
-use crate::host::holds::Holds;
-use crate::layout::{Layout, Place};
+use crate::host::hosted_segment::{HostedSegment, disk};
+use crate::host::pinned_lsns::PinnedLsns;
+use crate::layout::{SegmentLocation, VolumeLayout};
 use crate::protocol::{SegmentId, VolumeId};
-use crate::store::{Entry, FoundSegment, Options, SegmentStore, StoreError};
+use crate::segment_rpc::{
+    ADOPT, APPEND, AdoptTruncationsRequest, AppendRequest, COPY, HOLD, IS_UNVERIFIED, LIST,
+    LIST_CHANGES, LastRecordRequest, LsnTimestampsRequest, PULL, PageCopyRequest, PageListRequest,
+    PageReadRequest, PinLsnRequest, READ, RecordPullRequest, SEAL, STATUS, SURVEY, SealRequest,
+    SegmentError, SegmentReportRequest, SegmentStatus, TAIL, TIMES,
+};
+use crate::store::{
+    SegmentAtStartup, SegmentStore, SegmentStoreOptions, StoreError, StoreLogEntry,
+};
 
 /// Why a node cannot hold segments.
 #[derive(Debug, thiserror::Error)]
-pub enum HostError {
+pub enum SegmentHostError {
     /// The node's log or page store cannot be opened.
     #[error("the segments of this node cannot be opened: {0}")]
     Store(#[from] StoreError),
@@ -33,11 +36,11 @@ pub enum HostError {
 /// The segments of one node.
 pub struct SegmentHost {
     pub(super) store: SegmentStore,
-    pub(super) caller: Arc<Caller>,
+    pub(super) caller: Arc<RpcClient>,
     pub(super) own: NodeId,
-    pub(super) cells: RwLock<BTreeMap<SegmentId, Arc<Cell>>>,
-    pub(super) layouts: RwLock<BTreeMap<VolumeId, Layout>>,
-    pub(super) holds: Holds,
+    pub(super) cells: RwLock<BTreeMap<SegmentId, Arc<HostedSegment>>>,
+    pub(super) layouts: RwLock<BTreeMap<VolumeId, VolumeLayout>>,
+    pub(super) holds: PinnedLsns,
     /// Segments that were created on this node, but whose data is missing.
     pub(super) lost: Mutex<BTreeSet<SegmentId>>,
     /// Wakes the gossip task when a segment is missing records.
@@ -52,15 +55,15 @@ impl SegmentHost {
     pub fn open(
         folder: &Path,
         own: NodeId,
-        caller: Arc<Caller>,
-        options: Options,
-    ) -> Result<Arc<SegmentHost>, HostError> {
+        caller: Arc<RpcClient>,
+        options: SegmentStoreOptions,
+    ) -> Result<Arc<SegmentHost>, SegmentHostError> {
         let (store, found) = SegmentStore::open(folder, options)?;
         for segment in found.iter().filter(|found| found.damage.is_some()) {
             tracing::warn!(segment = %segment.segment, damage = ?segment.damage, "a segment's log is damaged");
         }
-        let cell = |found: &FoundSegment| {
-            let cell = Cell::found(found);
+        let cell = |found: &SegmentAtStartup| {
+            let cell = HostedSegment::found(found);
             cell.lock().is_unverified = true;
             (found.segment.clone(), cell)
         };
@@ -70,85 +73,87 @@ impl SegmentHost {
             caller,
             own,
             layouts: RwLock::default(),
-            holds: Holds::default(),
+            holds: PinnedLsns::default(),
             lost: Mutex::default(),
             lacking: Notify::new(),
         }))
     }
 
     /// Registers the RPC handlers for writers, readers and peers.
-    pub fn route(self: &Arc<Self>, router: &mut Router) {
+    pub fn route(self: &Arc<Self>, router: &mut RpcRouter) {
         let host = self.clone();
-        router.on(APPEND, move |from: Requester, to: AppendTo| {
+        router.on(APPEND, move |from: RpcPeer, to: AppendRequest| {
             host.clone().append(to, from.is_on_lane())
         });
         let host = self.clone();
-        router.on(SEAL, move |_: Requester, of: SealOf| host.clone().seal(of));
+        router.on(SEAL, move |_: RpcPeer, of: SealRequest| {
+            host.clone().seal(of)
+        });
         let host = self.clone();
-        router.on(IS_UNVERIFIED, move |_: Requester, segment: SegmentId| {
+        router.on(IS_UNVERIFIED, move |_: RpcPeer, segment: SegmentId| {
             let is_unverified = host
                 .cell(&segment)
                 .is_ok_and(|cell| cell.lock().is_unverified);
             async move { Ok(is_unverified) }
         });
         let host = self.clone();
-        router.on(SURVEY, move |_: Requester, of: SurveyOf| {
+        router.on(SURVEY, move |_: RpcPeer, of: SegmentReportRequest| {
             host.clone().survey(of)
         });
         let host = self.clone();
-        router.on(ADOPT, move |_: Requester, by: AdoptBy| {
+        router.on(ADOPT, move |_: RpcPeer, by: AdoptTruncationsRequest| {
             host.clone().adopt(by)
         });
         let host = self.clone();
-        router.on(READ, move |_: Requester, from: ReadFrom| {
+        router.on(READ, move |_: RpcPeer, from: PageReadRequest| {
             host.clone().read(from)
         });
         let host = self.clone();
-        router.on(LIST, move |_: Requester, from: ListFrom| {
+        router.on(LIST, move |_: RpcPeer, from: PageListRequest| {
             host.clone().list(from)
         });
         let host = self.clone();
-        router.on(LIST_CHANGES, move |_: Requester, (from, since)| {
+        router.on(LIST_CHANGES, move |_: RpcPeer, (from, since)| {
             host.clone().list_changes(from, since)
         });
         let host = self.clone();
-        router.on(PULL, move |_: Requester, from: PullFrom| {
+        router.on(PULL, move |_: RpcPeer, from: RecordPullRequest| {
             host.clone().give_records(from)
         });
         let host = self.clone();
-        router.on(COPY, move |_: Requester, from: CopyFrom| {
+        router.on(COPY, move |_: RpcPeer, from: PageCopyRequest| {
             host.clone().give_pages(from)
         });
         let host = self.clone();
-        router.on(HOLD, move |_: Requester, hold: HoldAt| {
+        router.on(HOLD, move |_: RpcPeer, hold: PinLsnRequest| {
             host.holds.take(hold);
             async { Ok(()) }
         });
         let host = self.clone();
-        router.on(STATUS, move |_: Requester, segment: SegmentId| {
+        router.on(STATUS, move |_: RpcPeer, segment: SegmentId| {
             let status = host.status(&segment);
             async move { Ok(status) }
         });
         let host = self.clone();
-        router.on(TAIL, move |_: Requester, at: TailAt| {
+        router.on(TAIL, move |_: RpcPeer, at: LastRecordRequest| {
             let tail = host.cell(&at.segment).ok();
             let tail = tail.and_then(|cell| cell.lock().core.tail_at(at.lsn));
             async move { Ok(tail) }
         });
         let host = self.clone();
-        router.on(TIMES, move |_: Requester, times: TimesAbove| {
+        router.on(TIMES, move |_: RpcPeer, times: LsnTimestampsRequest| {
             let cell = host.cell(&times.segment).ok();
             let time_marks = cell.map(|cell| cell.lock().times.above(times.above));
             async move { Ok(time_marks.unwrap_or_default()) }
         });
     }
 
-    pub(super) fn cell(&self, segment: &SegmentId) -> Result<Arc<Cell>, SegmentError> {
+    pub(super) fn cell(&self, segment: &SegmentId) -> Result<Arc<HostedSegment>, SegmentError> {
         let cells = self.cells.read().expect("no holder panics");
         cells.get(segment).cloned().ok_or(SegmentError::Elsewhere)
     }
 
-    pub(super) fn cells(&self) -> Vec<Arc<Cell>> {
+    pub(super) fn cells(&self) -> Vec<Arc<HostedSegment>> {
         let cells = self.cells.read().expect("no holder panics");
         cells.values().cloned().collect()
     }
@@ -170,7 +175,7 @@ impl SegmentHost {
     }
 
     /// The other copies of a segment's protection group, with their nodes.
-    pub(super) fn peers(&self, segment: &SegmentId) -> Vec<(SegmentId, Place)> {
+    pub(super) fn peers(&self, segment: &SegmentId) -> Vec<(SegmentId, SegmentLocation)> {
         let layouts = self.layouts.read().expect("no holder panics");
         let layout = layouts.get(&segment.volume);
         let places = layout.and_then(|layout| layout.groups.get(&segment.group));
@@ -202,7 +207,7 @@ impl SegmentHost {
     ///
     /// # Errors
     /// When the log cannot be written.
-    pub fn forget(&self, volume: &VolumeId) -> Result<(), HostError> {
+    pub fn forget(&self, volume: &VolumeId) -> Result<(), SegmentHostError> {
         let mut cells = self.cells.write().expect("no holder panics");
         self.lost
             .lock()
@@ -211,7 +216,7 @@ impl SegmentHost {
         let of_volume = |segment: &SegmentId| segment.volume == *volume;
         for segment in self.store.segments().into_iter().filter(of_volume) {
             cells.remove(&segment);
-            self.store.append(vec![Entry::Drop { segment }])?;
+            self.store.append(vec![StoreLogEntry::Drop { segment }])?;
         }
         self.layouts
             .write()

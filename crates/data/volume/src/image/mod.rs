@@ -8,12 +8,12 @@
 //!
 //! Owns the format of the files. Must not know where they are kept, nor what the pages mean.
 
-mod part;
-mod runs;
+mod page_file;
+mod page_runs;
 mod sink;
 mod source;
 
-pub use part::{PartError, PartReader, PartWriter};
-pub use runs::PageRuns;
+pub use page_file::{ImageFileError, ImageFileReader, ImageFileWriter};
+pub use page_runs::PageRuns;
 pub use sink::PageSink;
 pub use source::PageSource;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 
-use crate::pages::{Content, PageWrite, Pages, PagesError, Point};
-use crate::protocol::{Change, Lsn, PageId, Record};
-use crate::view::VolumeView;
+use crate::pages::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent};
+use crate::protocol::{Lsn, PageChange, PageId, RedoRecord};
+use crate::read_view::VolumeView;
 use crate::writer::Volume;
 
 /// Pages in one atomic write batch.
@@ -27,7 +27,7 @@ impl PageSink {
     ///
     /// # Errors
     /// When the volume cannot be read or written.
-    pub fn new(volume: Arc<Volume>, present: &VolumeView) -> Result<PageSink, PagesError> {
+    pub fn new(volume: Arc<Volume>, present: &VolumeView) -> Result<PageSink, PageIoError> {
         let mut sink = PageSink {
             volume,
             waiting: Vec::new(),
@@ -39,7 +39,7 @@ impl PageSink {
                 let listed = present.list(group, from)?;
                 for (first, count) in listed.runs {
                     for page in first.0..first.0 + count {
-                        sink.write(PageId(page), Content::Discard)?;
+                        sink.write(PageId(page), PageWriteContent::Discard)?;
                     }
                 }
                 match listed.next {
@@ -62,9 +62,9 @@ impl PageSink {
     ///
     /// # Errors
     /// When the volume cannot be written.
-    pub fn put(&mut self, page: PageId, bytes: Bytes) -> Result<(), PagesError> {
+    pub fn put(&mut self, page: PageId, bytes: Bytes) -> Result<(), PageIoError> {
         assert_eq!(bytes.len(), self.volume.page_bytes(), "pages of one size");
-        let content = Content::Bytes {
+        let content = PageWriteContent::Bytes {
             offset: 0,
             data: bytes,
         };
@@ -75,22 +75,22 @@ impl PageSink {
     ///
     /// # Errors
     /// When the volume cannot be read or written.
-    pub fn apply(&mut self, record: Record) -> Result<(), PagesError> {
+    pub fn apply(&mut self, record: RedoRecord) -> Result<(), PageIoError> {
         match record.change {
-            Change::Mark => Ok(()),
-            change @ (Change::CompressedImage(_) | Change::CompressedSpans(_)) => {
-                let damaged = || PagesError::Unavailable(String::from("a record is damaged"));
+            PageChange::Mark => Ok(()),
+            change @ (PageChange::CompressedImage(_) | PageChange::CompressedSpans(_)) => {
+                let damaged = || PageIoError::Unavailable(String::from("a record is damaged"));
                 let change = change.plain().ok_or_else(damaged)?;
-                self.apply(Record { change, ..record })
+                self.apply(RedoRecord { change, ..record })
             }
-            Change::Discard => self.write(record.page, Content::Discard),
-            Change::Image(bytes) => {
+            PageChange::Discard => self.write(record.page, PageWriteContent::Discard),
+            PageChange::Image(bytes) => {
                 let mut page = BytesMut::from(&bytes[..]);
                 page.resize(self.volume.page_bytes(), 0);
                 self.put(record.page, page.freeze())
             }
-            Change::Spans(spans) => spans.into_iter().try_for_each(|span| {
-                let content = Content::Bytes {
+            PageChange::Spans(spans) => spans.into_iter().try_for_each(|span| {
+                let content = PageWriteContent::Bytes {
                     offset: span.offset as usize,
                     data: span.bytes,
                 };
@@ -99,7 +99,7 @@ impl PageSink {
         }
     }
 
-    fn write(&mut self, page: PageId, content: Content) -> Result<(), PagesError> {
+    fn write(&mut self, page: PageId, content: PageWriteContent) -> Result<(), PageIoError> {
         self.waiting.push(PageWrite { page, content });
         if self.waiting.len() >= PAGES_AT_ONCE {
             self.flush()?;
@@ -107,10 +107,12 @@ impl PageSink {
         Ok(())
     }
 
-    fn flush(&mut self) -> Result<(), PagesError> {
+    fn flush(&mut self) -> Result<(), PageIoError> {
         let writes = std::mem::take(&mut self.waiting);
         if !writes.is_empty() {
-            self.reached = self.volume.write(writes, Point::Consistent)?;
+            self.reached = self
+                .volume
+                .write(writes, ConsistencyPointFlag::Consistent)?;
         }
         Ok(())
     }
@@ -119,7 +121,7 @@ impl PageSink {
     ///
     /// # Errors
     /// When durability cannot be achieved.
-    pub fn finish(mut self) -> Result<(), PagesError> {
+    pub fn finish(mut self) -> Result<(), PageIoError> {
         self.flush()?;
         self.volume.sync(self.reached)
     }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::image::PageRuns;
-use crate::pages::{Pages, PagesError};
+use crate::pages::{PageDevice, PageIoError};
 use crate::protocol::{Lsn, PageId};
-use crate::view::VolumeView;
+use crate::read_view::VolumeView;
 
 /// Pages that are read at once.
 const PAGES_AT_ONCE: u64 = 256;
@@ -29,7 +29,7 @@ impl PageSource {
     ///
     /// # Errors
     /// When the segments of some protection group do not answer.
-    pub fn new(view: Arc<VolumeView>) -> Result<PageSource, PagesError> {
+    pub fn new(view: Arc<VolumeView>) -> Result<PageSource, PageIoError> {
         let mut runs = Vec::new();
         for group in view.groups() {
             let mut from = PageId(0);
@@ -58,7 +58,7 @@ impl PageSource {
         view: Arc<VolumeView>,
         since: Lsn,
         listed: &PageRuns,
-    ) -> Result<PageSource, PagesError> {
+    ) -> Result<PageSource, PageIoError> {
         let (all, PageRuns(mut runs)) = view.list_changes(since)?;
         runs.extend(listed.without(&all));
         runs.sort_unstable();
@@ -118,7 +118,7 @@ impl PageSource {
     ///
     /// # Errors
     /// When they cannot be read.
-    pub fn next_pages(&mut self) -> Result<Option<Vec<(PageId, Bytes)>>, PagesError> {
+    pub fn next_pages(&mut self) -> Result<Option<Vec<(PageId, Bytes)>>, PageIoError> {
         let mut wanted = Vec::new();
         while let Some((first, count)) = self.runs.pop() {
             let free = PAGES_AT_ONCE - wanted.len() as u64;

@@ -8,12 +8,12 @@ const PLAIN_BYTES_MAX: usize = 1 << 20;
 
 /// Compressed bytes: the uncompressed length in four bytes, then one LZ4 block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Compressed(pub(crate) Bytes);
+pub struct Lz4Bytes(pub(crate) Bytes);
 
-impl Compressed {
-    pub(crate) fn of(plain: &[u8]) -> Compressed {
+impl Lz4Bytes {
+    pub(crate) fn of(plain: &[u8]) -> Lz4Bytes {
         // Copy the output, to drop the capacity that the compressor reserved for its worst case.
-        Compressed(Bytes::copy_from_slice(
+        Lz4Bytes(Bytes::copy_from_slice(
             &lz4_flex::block::compress_prepend_size(plain),
         ))
     }
@@ -43,7 +43,7 @@ mod tests {
     proptest! {
         #[test]
         fn content_comes_back(plain in prop::collection::vec(0..4_u8, 0..9_000)) {
-            prop_assert_eq!(Compressed::of(&plain).plain().unwrap(), plain);
+            prop_assert_eq!(Lz4Bytes::of(&plain).plain().unwrap(), plain);
         }
 
         #[test]
@@ -52,9 +52,9 @@ mod tests {
             at: prop::sample::Index,
             byte: u8,
         ) {
-            let mut bytes = Compressed::of(&plain).0.to_vec();
+            let mut bytes = Lz4Bytes::of(&plain).0.to_vec();
             *at.get_mut(&mut bytes) = byte;
-            let damaged = Compressed(bytes.into());
+            let damaged = Lz4Bytes(bytes.into());
             prop_assert!(damaged.plain().is_none_or(|plain| plain.len() == damaged.plain_bytes()));
         }
     }

@@ -6,26 +6,29 @@
 //! Must not know sockets, files, clocks, PostgreSQL.
 
 mod compressed;
-mod history;
+mod group_sizes;
 mod ids;
 mod messages;
-mod opening;
 mod page_holder;
 mod quorum;
 mod record;
+mod recovery;
 mod segment;
-mod sizes;
+mod truncation_history;
 mod writer;
 
-pub use compressed::Compressed;
-pub use history::{Cut, CutHistory};
+pub use compressed::Lz4Bytes;
+pub use group_sizes::{EVEN_GROUPS, GroupSizes};
 pub use ids::{GroupIndex, Lsn, MembershipEpoch, PageId, SegmentId, VolumeEpoch, VolumeId};
-pub use messages::{Adopt, Append, Complete, Pull, Refusal, Sealed, WriterEpochs};
-pub use opening::{Found, Opening, Wanted, find};
-pub use page_holder::{PagesDuty, PagesState, Sibling, decide_pages};
-pub use quorum::{COPIES, Membership, READ_QUORUM, WRITE_QUORUM};
-pub use record::{Change, Record, RecordHeader, Span};
+pub use messages::{
+    AdoptTruncations, AppendMessage, DurablePoint, GossipPull, SegmentLogReport, SegmentRejection,
+    WriterEpochs,
+};
+pub use page_holder::{ColocatedSegment, SegmentPagesAction, SegmentPagesState, decide_pages};
+pub use quorum::{COPIES, GroupMembership, READ_QUORUM, WRITE_QUORUM};
+pub use record::{ChangedByteRange, PageChange, RecordHeader, RedoRecord};
 pub(crate) use record::{get_spans, put_spans, without_zeros};
-pub use segment::{Segment, SegmentState, Stored};
-pub use sizes::{EVEN_GROUPS, GroupSizes};
-pub use writer::{LSN_ALLOCATION_LIMIT, NoLsn, RecoveredGroup, Writer};
+pub use recovery::{DurableVolumeState, RecoveryRequest, VolumeRecovery, find};
+pub use segment::{ChangesToPersist, SegmentState, SegmentStateMachine};
+pub use truncation_history::{LogTruncation, TruncationHistory};
+pub use writer::{LSN_ALLOCATION_LIMIT, LsnAllocationError, RecoveredGroup, WriterStateMachine};

@@ -9,18 +9,18 @@ use super::Lsn;
 
 /// A healthy segment of one protection group on this node, and so a candidate for keeping the pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Sibling {
+pub struct ColocatedSegment {
     /// The segment's copy number in its protection group.
     pub copy: u32,
     /// The LSN up to which the segment's records are coalesced into pages.
     pub base: Lsn,
     /// Whether the segment has its pages, is copying them, or keeps only its log.
-    pub pages: PagesState,
+    pub pages: SegmentPagesState,
 }
 
 /// Whether a segment has pages. Earlier variants are preferred when choosing the one segment of a node that keeps pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum PagesState {
+pub enum SegmentPagesState {
     /// The segment has all pages, up to its base LSN.
     Whole,
     /// The segment is copying pages from a peer.
@@ -31,11 +31,11 @@ pub enum PagesState {
 
 /// A segment's next action on its pages: build them, fetch them, or leave them to another segment on its node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PagesDuty {
+pub enum SegmentPagesAction {
     /// The segment applies its log records to its own pages.
     Coalesce,
     /// The segment keeps no pages. It drops the records that this other segment on its node has already applied to pages.
-    RelyOn(Sibling),
+    RelyOn(ColocatedSegment),
     /// The segment must copy its pages from a peer, because no segment on this node has any.
     Fetch,
     /// Wait: another segment on this node is copying the pages from a peer.
@@ -45,37 +45,43 @@ pub enum PagesDuty {
 /// Decides whether the segment `own`, one of `siblings`, keeps pages on this node. It never relies on a sibling that may leave
 /// the group: `stays` says whether a copy is in every membership set.
 #[must_use]
-pub fn decide_pages(own: Sibling, siblings: &[Sibling], stays: impl Fn(u32) -> bool) -> PagesDuty {
+pub fn decide_pages(
+    own: ColocatedSegment,
+    siblings: &[ColocatedSegment],
+    stays: impl Fn(u32) -> bool,
+) -> SegmentPagesAction {
     let best = siblings
         .iter()
         .min_by_key(|sibling| (sibling.pages, sibling.copy));
     let page_holder = best.filter(|best| best.copy != own.copy);
     match (own.pages, page_holder) {
-        (PagesState::Whole, Some(page_holder))
+        (SegmentPagesState::Whole, Some(page_holder))
             if stays(page_holder.copy) && page_holder.base >= own.base =>
         {
-            PagesDuty::RelyOn(*page_holder)
+            SegmentPagesAction::RelyOn(*page_holder)
         }
-        (PagesState::Whole, _) => PagesDuty::Coalesce,
-        (PagesState::Absent, None) => PagesDuty::Fetch,
-        (PagesState::Absent, Some(page_holder)) if page_holder.pages == PagesState::Whole => {
-            PagesDuty::RelyOn(*page_holder)
+        (SegmentPagesState::Whole, _) => SegmentPagesAction::Coalesce,
+        (SegmentPagesState::Absent, None) => SegmentPagesAction::Fetch,
+        (SegmentPagesState::Absent, Some(page_holder))
+            if page_holder.pages == SegmentPagesState::Whole =>
+        {
+            SegmentPagesAction::RelyOn(*page_holder)
         }
-        (PagesState::Absent | PagesState::Filling, _) => PagesDuty::Wait,
+        (SegmentPagesState::Absent | SegmentPagesState::Filling, _) => SegmentPagesAction::Wait,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::PagesState::{Absent, Filling, Whole};
+    use super::SegmentPagesState::{Absent, Filling, Whole};
     use super::*;
 
     /// Every combination of states of three segments on one node.
-    fn nodes() -> impl Iterator<Item = Vec<Sibling>> {
+    fn nodes() -> impl Iterator<Item = Vec<ColocatedSegment>> {
         (0..6_usize.pow(3)).map(|number| {
             let sibling = |copy| {
                 let digit = number / 6_usize.pow(copy) % 6;
-                Sibling {
+                ColocatedSegment {
                     copy,
                     base: Lsn(digit as u64 / 3),
                     pages: [Whole, Filling, Absent][digit % 3],
@@ -89,13 +95,16 @@ mod tests {
     fn a_node_never_gives_up_its_newest_pages() {
         for all in nodes() {
             let whole = || all.iter().filter(|own| own.pages == Whole);
-            let kept =
-                whole().filter(|own| decide_pages(**own, &all, |_| true) == PagesDuty::Coalesce);
+            let kept = whole()
+                .filter(|own| decide_pages(**own, &all, |_| true) == SegmentPagesAction::Coalesce);
             assert_eq!(
                 kept.map(|own| own.base).max(),
                 whole().map(|own| own.base).max()
             );
-            assert!(whole().all(|own| decide_pages(*own, &all, |_| false) == PagesDuty::Coalesce));
+            assert!(
+                whole()
+                    .all(|own| decide_pages(*own, &all, |_| false) == SegmentPagesAction::Coalesce)
+            );
         }
     }
 
@@ -104,7 +113,7 @@ mod tests {
         for all in nodes() {
             let fetching = all
                 .iter()
-                .filter(|own| decide_pages(**own, &all, |_| true) == PagesDuty::Fetch);
+                .filter(|own| decide_pages(**own, &all, |_| true) == SegmentPagesAction::Fetch);
             assert_eq!(
                 fetching.count(),
                 usize::from(all.iter().all(|own| own.pages == Absent))

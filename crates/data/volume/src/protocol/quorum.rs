@@ -26,18 +26,18 @@ const _: () = assert!(WRITE_QUORUM * 2 > COPIES, "two writes meet");
 
 /// The membership of a protection group: the copies (segments) that count towards its read and write quorums.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Membership {
+pub struct GroupMembership {
     /// The version of the set of copies, raised by each change to it.
     pub epoch: MembershipEpoch,
     /// One set of six copies; two while a copy is being replaced, the established one first.
     pub sets: Vec<BTreeSet<u32>>,
 }
 
-impl Membership {
+impl GroupMembership {
     /// The membership that a group begins with: copies 0 to 5.
     #[must_use]
-    pub fn first() -> Membership {
-        Membership {
+    pub fn first() -> GroupMembership {
+        GroupMembership {
             epoch: MembershipEpoch(1),
             sets: vec![(0..COPIES as u32).collect()],
         }
@@ -88,7 +88,7 @@ impl Membership {
     /// Starts replacing a suspect copy, by adding a second membership set with the new copy. None if a change is under way, or
     /// the copy numbers are invalid.
     #[must_use]
-    pub fn doubled(&self, suspect: u32, new: u32) -> Option<Membership> {
+    pub fn begin_replacement(&self, suspect: u32, new: u32) -> Option<GroupMembership> {
         let [set] = &self.sets[..] else { return None };
         if !set.contains(&suspect) || set.contains(&new) {
             return None;
@@ -96,7 +96,7 @@ impl Membership {
         let mut second = set.clone();
         second.remove(&suspect);
         second.insert(new);
-        Some(Membership {
+        Some(GroupMembership {
             epoch: self.epoch.next(),
             sets: vec![set.clone(), second],
         })
@@ -105,11 +105,11 @@ impl Membership {
     /// Returns the protection group's membership after the replacement of one copy has ended. With `keep_new` the new copy stays,
     /// and otherwise the one that it was to replace. None if no replacement is under way.
     #[must_use]
-    pub fn settled(&self, keep_new: bool) -> Option<Membership> {
+    pub fn end_replacement(&self, keep_new: bool) -> Option<GroupMembership> {
         let [old, new] = &self.sets[..] else {
             return None;
         };
-        Some(Membership {
+        Some(GroupMembership {
             epoch: self.epoch.next(),
             sets: vec![if keep_new { new.clone() } else { old.clone() }],
         })
@@ -133,10 +133,10 @@ mod tests {
     #[test]
     fn each_read_quorum_meets_each_write_quorum_of_every_step_of_a_replacement() {
         let steps = {
-            let first = Membership::first();
-            let both = first.doubled(5, 6).unwrap();
-            let kept = both.settled(true).unwrap();
-            let back = both.settled(false).unwrap();
+            let first = GroupMembership::first();
+            let both = first.begin_replacement(5, 6).unwrap();
+            let kept = both.end_replacement(true).unwrap();
+            let back = both.end_replacement(false).unwrap();
             [first, both, kept, back]
         };
         for m in &steps {
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn the_fourth_copy_counts() {
-        let m = Membership::first();
+        let m = GroupMembership::first();
         let reached = |lsns: &[u64]| {
             let by_copy = lsns.iter().enumerate();
             by_copy
@@ -172,7 +172,7 @@ mod tests {
             m.reached_by_write_quorum(&reached(&[9, 8, 7, 6, 5])),
             Lsn(6)
         );
-        let both = m.doubled(0, 6).unwrap();
+        let both = m.begin_replacement(0, 6).unwrap();
         // Copy 6 replaces copy 0, and has no records. The new set of copies therefore has them on only three copies, which is no
         // write quorum.
         assert_eq!(
@@ -183,6 +183,6 @@ mod tests {
             both.reached_by_write_quorum(&reached(&[9, 8, 7, 6, 5])),
             Lsn(5)
         );
-        assert!(both.doubled(1, 7).is_none());
+        assert!(both.begin_replacement(1, 7).is_none());
     }
 }

@@ -3,20 +3,20 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-use super::{Compressed, Lsn, PageId, VolumeEpoch};
+use super::{Lsn, Lz4Bytes, PageId, VolumeEpoch};
 
 /// The size from which a log record's page change is compressed. Smaller changes gain nothing from compression.
 const COMPRESSED_FROM_BYTES: usize = 128;
 
 /// A log record: its position and its change to one page.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Record {
+pub struct RedoRecord {
     /// The record's position in the log.
     pub header: RecordHeader,
     /// The page that the record changes, which also determines its protection group.
     pub page: PageId,
     /// The change to the page.
-    pub change: Change,
+    pub change: PageChange,
 }
 
 /// A record's position in the log. The protocol of segments and writers needs only this header.
@@ -34,44 +34,44 @@ pub struct RecordHeader {
 
 /// A record's change to its page.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Change {
+pub enum PageChange {
     /// No change to the page: the record only marks a consistency point.
     Mark,
     /// Overwrites some byte ranges of the page.
-    Spans(Vec<Span>),
+    Spans(Vec<ChangedByteRange>),
     /// Replaces the whole page: these bytes, and zeros up to the page's end.
     Image(Bytes),
     /// Makes the page all zeros and frees its space.
     Discard,
     /// An LZ4-compressed `Image`, from volume format 2 on.
-    CompressedImage(Compressed),
+    CompressedImage(Lz4Bytes),
     /// LZ4-compressed `Spans`, from volume format 2 on.
-    CompressedSpans(Compressed),
+    CompressedSpans(Lz4Bytes),
 }
 
 /// One changed byte range of a page.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Span {
+pub struct ChangedByteRange {
     /// The byte range's offset in the page.
     pub offset: u32,
     /// The new content of the page's byte range.
     pub bytes: Bytes,
 }
 
-impl Change {
+impl PageChange {
     /// Applies the change to `page`. False if a span lies outside the page, which means that the record is corrupt.
     #[must_use]
     pub fn apply(&self, page: &mut BytesMut) -> bool {
         match self {
-            Change::Mark => true,
-            Change::CompressedImage(_) | Change::CompressedSpans(_) => {
+            PageChange::Mark => true,
+            PageChange::CompressedImage(_) | PageChange::CompressedSpans(_) => {
                 self.clone().plain().is_some_and(|plain| plain.apply(page))
             }
-            Change::Discard => {
+            PageChange::Discard => {
                 page.fill(0);
                 true
             }
-            Change::Image(bytes) => {
+            PageChange::Image(bytes) => {
                 let Some(head) = page.get_mut(..bytes.len()) else {
                     return false;
                 };
@@ -79,7 +79,7 @@ impl Change {
                 page[bytes.len()..].fill(0);
                 true
             }
-            Change::Spans(spans) => spans.iter().all(|span| {
+            PageChange::Spans(spans) => spans.iter().all(|span| {
                 let from = span.offset as usize;
                 let Some(space) = page.get_mut(from..from + span.bytes.len()) else {
                     return false;
@@ -94,10 +94,12 @@ impl Change {
     #[must_use]
     pub fn payload_bytes(&self) -> usize {
         match self {
-            Change::Mark | Change::Discard => 0,
-            Change::Image(bytes) => bytes.len(),
-            Change::Spans(spans) => spans.iter().map(|span| span.bytes.len()).sum(),
-            Change::CompressedImage(bytes) | Change::CompressedSpans(bytes) => bytes.0.len(),
+            PageChange::Mark | PageChange::Discard => 0,
+            PageChange::Image(bytes) => bytes.len(),
+            PageChange::Spans(spans) => spans.iter().map(|span| span.bytes.len()).sum(),
+            PageChange::CompressedImage(bytes) | PageChange::CompressedSpans(bytes) => {
+                bytes.0.len()
+            }
         }
     }
 
@@ -105,20 +107,20 @@ impl Change {
     pub(crate) fn replaces_page(&self) -> bool {
         matches!(
             self,
-            Change::Image(_) | Change::CompressedImage(_) | Change::Discard
+            PageChange::Image(_) | PageChange::CompressedImage(_) | PageChange::Discard
         )
     }
 
     /// The same change in compressed form (volume format 2), where that is worthwhile.
     #[must_use]
-    pub fn compressed(self) -> Change {
+    pub fn compressed(self) -> PageChange {
         match &self {
             _ if self.payload_bytes() < COMPRESSED_FROM_BYTES => self,
-            Change::Image(bytes) => Change::CompressedImage(Compressed::of(bytes)),
-            Change::Spans(spans) => {
+            PageChange::Image(bytes) => PageChange::CompressedImage(Lz4Bytes::of(bytes)),
+            PageChange::Spans(spans) => {
                 let mut bytes = Vec::with_capacity(self.payload_bytes() + 8 * spans.len());
                 put_spans(&mut bytes, spans);
-                Change::CompressedSpans(Compressed::of(&bytes))
+                PageChange::CompressedSpans(Lz4Bytes::of(&bytes))
             }
             _ => self,
         }
@@ -126,17 +128,17 @@ impl Change {
 
     /// The same change uncompressed (volume format 1); none if it is corrupt.
     #[must_use]
-    pub fn plain(self) -> Option<Change> {
+    pub fn plain(self) -> Option<PageChange> {
         Some(match self {
-            Change::CompressedImage(bytes) => Change::Image(bytes.plain()?),
-            Change::CompressedSpans(bytes) => Change::Spans(get_spans(bytes.plain()?)?),
+            PageChange::CompressedImage(bytes) => PageChange::Image(bytes.plain()?),
+            PageChange::CompressedSpans(bytes) => PageChange::Spans(get_spans(bytes.plain()?)?),
             plain => plain,
         })
     }
 }
 
 /// Writes the offset, the length and the bytes of each span.
-pub(crate) fn put_spans(out: &mut Vec<u8>, spans: &[Span]) {
+pub(crate) fn put_spans(out: &mut Vec<u8>, spans: &[ChangedByteRange]) {
     for span in spans {
         out.put_u32_le(span.offset);
         out.put_u32_le(u32::try_from(span.bytes.len()).expect("a span lies within a page"));
@@ -144,7 +146,7 @@ pub(crate) fn put_spans(out: &mut Vec<u8>, spans: &[Span]) {
     }
 }
 
-pub(crate) fn get_spans(mut bytes: Bytes) -> Option<Vec<Span>> {
+pub(crate) fn get_spans(mut bytes: Bytes) -> Option<Vec<ChangedByteRange>> {
     let mut spans = Vec::new();
     while bytes.has_remaining() {
         let offset = bytes.try_get_u32_le().ok()?;
@@ -153,7 +155,7 @@ pub(crate) fn get_spans(mut bytes: Bytes) -> Option<Vec<Span>> {
             return None;
         }
         let bytes = bytes.split_to(len);
-        spans.push(Span { offset, bytes });
+        spans.push(ChangedByteRange { offset, bytes });
     }
     Some(spans)
 }

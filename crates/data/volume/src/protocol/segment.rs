@@ -1,6 +1,6 @@
 //! The state machine of one segment: its gapless log, its promised epoch, and which requests it accepts. Pure.
 //!
-//! The state machine works on record headers; the records are in the store. Its driver persists what `Stored` lists, and responds
+//! The state machine works on record headers; the records are in the store. Its driver persists what `ChangesToPersist` lists, and responds
 //! only once the store has synced everything queued before.
 //!
 //! Invariants
@@ -14,8 +14,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::messages::{Adopt, Append, Complete, Pull, Refusal, Sealed, WriterEpochs};
-use super::{CutHistory, Lsn, MembershipEpoch, RecordHeader, VolumeEpoch};
+use super::messages::{
+    AdoptTruncations, AppendMessage, DurablePoint, GossipPull, SegmentLogReport, SegmentRejection,
+    WriterEpochs,
+};
+use super::{Lsn, MembershipEpoch, RecordHeader, TruncationHistory, VolumeEpoch};
 
 /// A segment's persistent state, besides its records.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,18 +26,18 @@ pub struct SegmentState {
     /// The highest writer epoch promised. The segment rejects records of lower epochs.
     pub promised: VolumeEpoch,
     /// The log truncations that past recoveries of the volume decided, as far as this segment has adopted them.
-    pub history: CutHistory,
+    pub history: TruncationHistory,
     /// Requests with an older membership epoch are rejected.
     pub membership: MembershipEpoch,
     /// The last durable LSN (VDL) and last durable record of the group that a writer announced, as of the last write of this
     /// state.
-    pub complete: Complete,
+    pub complete: DurablePoint,
 }
 
 /// The changes that a segment must persist before it responds to a request.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Stored {
-    /// Whether the segment's persistent state (`Segment::state`) has changed, and must be stored.
+pub struct ChangesToPersist {
+    /// Whether the segment's persistent state (`SegmentStateMachine::state`) has changed, and must be stored.
     pub state: bool,
     /// Log truncations to apply. For each pair, drop the stored records above the LSN whose epoch is lower. A later recovery may
     /// make some valid again.
@@ -45,7 +48,7 @@ pub struct Stored {
 
 /// The protocol state machine of one segment, which is one copy of a protection group.
 #[derive(Debug, Clone)]
-pub struct Segment {
+pub struct SegmentStateMachine {
     state: SegmentState,
     base: Lsn,
     held: BTreeMap<Lsn, RecordHeader>,
@@ -56,16 +59,16 @@ pub struct Segment {
     tail: Lsn,
 }
 
-impl Segment {
+impl SegmentStateMachine {
     /// Restores a segment from its persisted state, the LSN `base` up to which its pages are current, and its record headers.
     /// Ignores headers that are below `base` or truncated, since the store may not have dropped them yet.
     #[must_use]
-    pub fn found(
+    pub fn restore(
         state: SegmentState,
         base: Lsn,
         headers: impl IntoIterator<Item = RecordHeader>,
-    ) -> Segment {
-        let mut segment = Segment {
+    ) -> SegmentStateMachine {
+        let mut segment = SegmentStateMachine {
             tail: state.complete.tail,
             state,
             base,
@@ -93,7 +96,7 @@ impl Segment {
 
     /// The latest durable LSN (VDL) that the writer has announced, with the group's last record at or below it.
     #[must_use]
-    pub fn complete(&self) -> Complete {
+    pub fn complete(&self) -> DurablePoint {
         self.state.complete
     }
 
@@ -114,10 +117,13 @@ impl Segment {
     ///
     /// # Errors
     /// When the sender is not the writer whose log truncations the segment has adopted, or has an older membership epoch.
-    pub fn append(&mut self, message: &Append) -> Result<Stored, Refusal> {
+    pub fn append(
+        &mut self,
+        message: &AppendMessage,
+    ) -> Result<ChangesToPersist, SegmentRejection> {
         self.listen(message.epochs)?;
         if self.state.history.epoch() != message.epochs.epoch {
-            return Err(Refusal::NotAdopted);
+            return Err(SegmentRejection::NotAdopted);
         }
         let mut stored = self.agree(message.epochs);
         for (index, record) in message.records.iter().enumerate() {
@@ -133,7 +139,10 @@ impl Segment {
     ///
     /// # Errors
     /// When the segment has promised a higher epoch, or the sender has an older membership epoch.
-    pub fn seal(&mut self, epochs: WriterEpochs) -> Result<(Sealed, Stored), Refusal> {
+    pub fn seal(
+        &mut self,
+        epochs: WriterEpochs,
+    ) -> Result<(SegmentLogReport, ChangesToPersist), SegmentRejection> {
         self.listen(epochs)?;
         let stored = self.agree(epochs);
         Ok((self.has(), stored))
@@ -143,20 +152,23 @@ impl Segment {
     ///
     /// # Errors
     /// When the requester has an older membership epoch.
-    pub fn survey(&self, membership: MembershipEpoch) -> Result<Sealed, Refusal> {
+    pub fn survey(
+        &self,
+        membership: MembershipEpoch,
+    ) -> Result<SegmentLogReport, SegmentRejection> {
         if membership < self.state.membership {
-            return Err(Refusal::Membership(self.state.membership));
+            return Err(SegmentRejection::Membership(self.state.membership));
         }
         Ok(self.has())
     }
 
-    fn has(&self) -> Sealed {
+    fn has(&self) -> SegmentLogReport {
         let complete = self.state.complete;
         let above = (
             std::ops::Bound::Excluded(complete.vdl),
             std::ops::Bound::Unbounded,
         );
-        Sealed {
+        SegmentLogReport {
             scl: self.scl,
             history: self.state.history.clone(),
             complete,
@@ -168,7 +180,10 @@ impl Segment {
     ///
     /// # Errors
     /// As `append`.
-    pub fn adopt(&mut self, message: &Adopt) -> Result<Stored, Refusal> {
+    pub fn adopt(
+        &mut self,
+        message: &AdoptTruncations,
+    ) -> Result<ChangesToPersist, SegmentRejection> {
         self.listen(message.epochs)?;
         let mut stored = self.agree(message.epochs);
         self.take_over(&message.history, &mut stored);
@@ -204,8 +219,8 @@ impl Segment {
 
     /// The gossip request for the records that this segment lacks.
     #[must_use]
-    pub fn pull(&self) -> Pull {
-        Pull {
+    pub fn pull(&self) -> GossipPull {
+        GossipPull {
             history: self.state.history.epoch(),
             scl: self.scl,
         }
@@ -213,7 +228,7 @@ impl Segment {
 
     /// The history of log truncations, if the requesting peer's is older.
     #[must_use]
-    pub fn history_for(&self, pull: Pull) -> Option<CutHistory> {
+    pub fn history_for(&self, pull: GossipPull) -> Option<TruncationHistory> {
         let history = &self.state.history;
         (history.epoch() > pull.history).then(|| history.clone())
     }
@@ -223,11 +238,11 @@ impl Segment {
     /// requester had, which a restart may have lost.
     pub fn pulled<'a>(
         &mut self,
-        history: Option<&CutHistory>,
+        history: Option<&TruncationHistory>,
         headers: impl IntoIterator<Item = &'a RecordHeader>,
-        reached: Complete,
-    ) -> Stored {
-        let mut stored = Stored::default();
+        reached: DurablePoint,
+    ) -> ChangesToPersist {
+        let mut stored = ChangesToPersist::default();
         if let Some(history) = history {
             self.take_over(history, &mut stored);
         }
@@ -259,28 +274,28 @@ impl Segment {
         self.relink();
     }
 
-    fn listen(&self, epochs: WriterEpochs) -> Result<(), Refusal> {
+    fn listen(&self, epochs: WriterEpochs) -> Result<(), SegmentRejection> {
         if epochs.epoch < self.state.promised {
-            return Err(Refusal::Epoch(self.state.promised));
+            return Err(SegmentRejection::Epoch(self.state.promised));
         }
         if epochs.membership < self.state.membership {
-            return Err(Refusal::Membership(self.state.membership));
+            return Err(SegmentRejection::Membership(self.state.membership));
         }
         Ok(())
     }
 
-    fn agree(&mut self, epochs: WriterEpochs) -> Stored {
+    fn agree(&mut self, epochs: WriterEpochs) -> ChangesToPersist {
         let changed =
             epochs.epoch > self.state.promised || epochs.membership > self.state.membership;
         self.state.promised = epochs.epoch;
         self.state.membership = epochs.membership;
-        Stored {
+        ChangesToPersist {
             state: changed,
-            ..Stored::default()
+            ..ChangesToPersist::default()
         }
     }
 
-    fn take_over(&mut self, history: &CutHistory, stored: &mut Stored) {
+    fn take_over(&mut self, history: &TruncationHistory, stored: &mut ChangesToPersist) {
         let own = self.state.history.epoch();
         if history.epoch() <= own {
             return;
@@ -305,7 +320,7 @@ impl Segment {
         self.tail = self.state.complete.tail.max(last.unwrap_or_default());
     }
 
-    fn learn(&mut self, complete: Complete) {
+    fn learn(&mut self, complete: DurablePoint) {
         if complete.vdl > self.state.complete.vdl {
             self.state.complete = complete;
         }
@@ -354,17 +369,19 @@ impl Segment {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Cut;
+    use super::super::LogTruncation;
     use super::*;
 
-    fn history(cuts: &[(u64, u64, u64)]) -> CutHistory {
-        let cut = |(epoch, at, start): &(u64, u64, u64)| Cut {
+    fn history(cuts: &[(u64, u64, u64)]) -> TruncationHistory {
+        let cut = |(epoch, at, start): &(u64, u64, u64)| LogTruncation {
             epoch: VolumeEpoch(*epoch),
             at: Lsn(*at),
             start: Lsn(*start),
         };
         cuts.iter()
-            .fold(CutHistory::default(), |history, of| history.with(cut(of)))
+            .fold(TruncationHistory::default(), |history, of| {
+                history.with(cut(of))
+            })
     }
 
     fn header(lsn: u64, previous: u64, epoch: u64) -> RecordHeader {
@@ -376,7 +393,7 @@ mod tests {
         }
     }
 
-    fn state(history: CutHistory) -> SegmentState {
+    fn state(history: TruncationHistory) -> SegmentState {
         SegmentState {
             promised: history.epoch(),
             history,
@@ -387,10 +404,11 @@ mod tests {
     #[test]
     fn a_history_of_a_peer_ends_the_search_for_what_it_made_void() {
         let first = state(history(&[(1, 0, 1)]));
-        let mut segment = Segment::found(first, Lsn(0), [header(1, 0, 1), header(3, 2, 1)]);
+        let mut segment =
+            SegmentStateMachine::restore(first, Lsn(0), [header(1, 0, 1), header(3, 2, 1)]);
         assert!(segment.lacks_records());
         let second = history(&[(1, 0, 1), (2, 1, 100)]);
-        let stored = segment.pulled(Some(&second), [], Complete::default());
+        let stored = segment.pulled(Some(&second), [], DurablePoint::default());
         assert_eq!(stored.discard, [(Lsn(1), VolumeEpoch(2))]);
         assert_eq!(segment.scl(), Lsn(1));
         assert!(!segment.lacks_records());
@@ -400,7 +418,7 @@ mod tests {
     fn a_store_that_is_behind_with_dropping_brings_nothing_back() {
         let second = state(history(&[(1, 0, 1), (2, 2, 100)]));
         let left = [header(1, 0, 1), header(2, 1, 1), header(3, 2, 1)];
-        let segment = Segment::found(second, Lsn(1), left);
+        let segment = SegmentStateMachine::restore(second, Lsn(1), left);
         assert_eq!(segment.scl(), Lsn(2));
         assert_eq!(segment.coalescible(Lsn(9)), Lsn(1));
         assert!(!segment.lacks_records());

@@ -8,9 +8,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::messages::{Complete, WriterEpochs};
+use super::messages::{DurablePoint, WriterEpochs};
 use super::{
-    CutHistory, GroupIndex, GroupSizes, Lsn, Membership, PageId, RecordHeader, VolumeEpoch,
+    GroupIndex, GroupMembership, GroupSizes, Lsn, PageId, RecordHeader, TruncationHistory,
+    VolumeEpoch,
 };
 
 /// The most LSNs that may be allocated above the durable LSN (VDL), as back-pressure on writes (SIGMOD 2017, section 4.2.1).
@@ -18,8 +19,8 @@ pub const LSN_ALLOCATION_LIMIT: u64 = 1_000_000;
 
 /// One protection group as its writer sees it.
 #[derive(Debug, Clone)]
-struct Group {
-    membership: Membership,
+struct WriterGroupState {
+    membership: GroupMembership,
     /// The last LSN allocated to a record of this protection group.
     last: Lsn,
     /// The end of each copy's gapless chain of records (its SCL).
@@ -37,15 +38,15 @@ struct Group {
 
 /// A volume's writer.
 #[derive(Debug, Clone)]
-pub struct Writer {
+pub struct WriterStateMachine {
     epoch: VolumeEpoch,
-    history: CutHistory,
+    history: TruncationHistory,
     sizes: GroupSizes,
     next: Lsn,
     last: Lsn,
     vcl: Lsn,
     vdl: Lsn,
-    groups: BTreeMap<GroupIndex, Group>,
+    groups: BTreeMap<GroupIndex, WriterGroupState>,
     /// Records above the volume complete LSN (VCL), with their groups, and whether each is a consistency point.
     incomplete: VecDeque<(Lsn, GroupIndex, bool)>,
     /// The number of records that have reached a quorum (VCL), but follow the last durable consistency point (VDL).
@@ -56,7 +57,7 @@ pub struct Writer {
 
 /// Why the writer cannot allocate an LSN for a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum NoLsn {
+pub enum LsnAllocationError {
     /// Too many records wait to become durable.
     #[error("{LSN_ALLOCATION_LIMIT} records are waiting to become durable")]
     TooFarAhead,
@@ -69,24 +70,24 @@ pub enum NoLsn {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecoveredGroup {
     /// The copies that count towards quorums.
-    pub membership: Membership,
+    pub membership: GroupMembership,
     /// The group's last record at or below the volume's durable LSN (VDL).
     pub tail: Lsn,
     /// The end of each responding copy's gapless log (its SCL).
     pub reached: BTreeMap<u32, Lsn>,
 }
 
-impl Writer {
+impl WriterStateMachine {
     /// Creates the writer after its recovery. The history's last log truncation must be this writer's own.
     #[must_use]
     pub fn recovered(
-        history: CutHistory,
+        history: TruncationHistory,
         sizes: GroupSizes,
         groups: BTreeMap<GroupIndex, RecoveredGroup>,
-    ) -> Writer {
+    ) -> WriterStateMachine {
         let cut = history.last().expect("a recovery ends with its own cut");
         let groups = groups.into_iter().map(|(index, group)| {
-            let group = Group {
+            let group = WriterGroupState {
                 membership: group.membership,
                 last: group.tail,
                 reached: group.reached,
@@ -97,7 +98,7 @@ impl Writer {
             };
             (index, group)
         });
-        Writer {
+        WriterStateMachine {
             epoch: cut.epoch,
             sizes,
             next: cut.start,
@@ -120,7 +121,7 @@ impl Writer {
 
     /// The history of log truncations that segments must have adopted.
     #[must_use]
-    pub fn history(&self) -> &CutHistory {
+    pub fn history(&self) -> &TruncationHistory {
         &self.history
     }
 
@@ -185,13 +186,16 @@ impl Writer {
         &mut self,
         page: PageId,
         consistency_point: bool,
-    ) -> Result<(GroupIndex, RecordHeader), NoLsn> {
+    ) -> Result<(GroupIndex, RecordHeader), LsnAllocationError> {
         let index = self.group_of(page);
         let has_space = self.space() > 0
             || (consistency_point && self.above_vdl() < LSN_ALLOCATION_LIMIT as usize);
-        let group = self.groups.get_mut(&index).ok_or(NoLsn::NoGroup(index))?;
+        let group = self
+            .groups
+            .get_mut(&index)
+            .ok_or(LsnAllocationError::NoGroup(index))?;
         if !has_space {
-            return Err(NoLsn::TooFarAhead);
+            return Err(LsnAllocationError::TooFarAhead);
         }
         let header = RecordHeader {
             lsn: self.next,
@@ -233,7 +237,7 @@ impl Writer {
     }
 
     /// Switches a group to a new membership for counting quorums. True if the volume's durable LSN advances.
-    pub fn change_membership(&mut self, index: GroupIndex, membership: Membership) -> bool {
+    pub fn change_membership(&mut self, index: GroupIndex, membership: GroupMembership) -> bool {
         let Some(group) = self.groups.get_mut(&index) else {
             return false;
         };
@@ -249,8 +253,8 @@ impl Writer {
 
     /// Adds an empty protection group as the volume grows. The catalog response that lists the group must also show this writer's
     /// epoch as the latest: the new segments are not fenced yet, so a deposed writer could write to them.
-    pub fn add_group(&mut self, index: GroupIndex, membership: Membership) {
-        self.groups.entry(index).or_insert(Group {
+    pub fn add_group(&mut self, index: GroupIndex, membership: GroupMembership) {
+        self.groups.entry(index).or_insert(WriterGroupState {
             membership,
             last: Lsn(0),
             reached: BTreeMap::new(),
@@ -263,8 +267,8 @@ impl Writer {
 
     /// The durable LSN (VDL) and the group's last record at or below it, to announce to the group's segments.
     #[must_use]
-    pub fn complete(&self, index: GroupIndex) -> Complete {
-        Complete {
+    pub fn complete(&self, index: GroupIndex) -> DurablePoint {
+        DurablePoint {
             vdl: self.vdl,
             tail: self.groups.get(&index).map_or(Lsn(0), |group| group.tail),
         }
@@ -282,7 +286,7 @@ impl Writer {
 
     /// A protection group's set of copies that count towards quorums.
     #[must_use]
-    pub fn membership(&self, index: GroupIndex) -> Option<&Membership> {
+    pub fn membership(&self, index: GroupIndex) -> Option<&GroupMembership> {
         Some(&self.groups.get(&index)?.membership)
     }
 
@@ -324,7 +328,7 @@ impl Writer {
         let Some(group) = self.groups.get(&index) else {
             return false;
         };
-        let settled = group.membership.settled(true);
+        let settled = group.membership.end_replacement(true);
         settled.is_some_and(|settled| {
             let second = &settled.sets[0];
             // The new copy must have replied, even in a group without records. Otherwise it has not promised this epoch, and such

@@ -15,8 +15,8 @@ use bytes::Bytes;
 use quorate_base::UnixMillis;
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::calls::TimeMark;
-use crate::protocol::{Lsn, Record, VolumeId};
+use crate::protocol::{Lsn, RedoRecord, VolumeId};
+use crate::segment_rpc::LsnTimestamp;
 use crate::store::{get_record, put_record};
 
 const MAGIC: &[u8; 8] = b"QRTREDOL";
@@ -66,9 +66,9 @@ pub struct RedoHeader {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RedoEntry {
     /// The next record of the log.
-    Record(Record),
+    Record(RedoRecord),
     /// A timestamp by which all preceding records of the log were durable.
-    TimeMark(TimeMark),
+    TimeMark(LsnTimestamp),
 }
 
 /// Writes an archived redo log file.
@@ -79,7 +79,7 @@ pub struct RedoWriter<W> {
     bytes: u64,
     records: u64,
     last: Lsn,
-    time_mark: Option<TimeMark>,
+    time_mark: Option<LsnTimestamp>,
 }
 
 impl<W: Write> RedoWriter<W> {
@@ -170,7 +170,7 @@ impl<W: Write> RedoWriter<W> {
 
     /// The last timestamp, if no record follows it. Only then may the file end.
     #[must_use]
-    pub fn end(&self) -> Option<TimeMark> {
+    pub fn end(&self) -> Option<LsnTimestamp> {
         self.time_mark
             .filter(|time_mark| time_mark.lsn == self.last)
     }
@@ -191,10 +191,10 @@ impl<W: Write> RedoWriter<W> {
     }
 }
 
-fn plain(record: Record) -> Result<Record, RedoError> {
+fn plain(record: RedoRecord) -> Result<RedoRecord, RedoError> {
     let change = record.change.plain();
     let change = change.ok_or(RedoError::Damaged("a record cannot be decompressed"))?;
-    Ok(Record { change, ..record })
+    Ok(RedoRecord { change, ..record })
 }
 
 /// Reads an archived redo log file. It returns no compressed records.
@@ -204,7 +204,7 @@ pub struct RedoReader<R> {
     header: RedoHeader,
     records: u64,
     last: Lsn,
-    time_mark: Option<TimeMark>,
+    time_mark: Option<LsnTimestamp>,
     ended: bool,
 }
 
@@ -312,7 +312,7 @@ impl<R: Read> RedoReader<R> {
                 if lsn != self.last || self.time_mark.is_some_and(|before| before.at > at) {
                     return Err(RedoError::Damaged("a time mark is out of order"));
                 }
-                let time_mark = TimeMark { lsn, at };
+                let time_mark = LsnTimestamp { lsn, at };
                 self.time_mark = Some(time_mark);
                 Ok(Some(RedoEntry::TimeMark(time_mark)))
             }
@@ -344,7 +344,7 @@ impl<R: Read> RedoReader<R> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::{Change, PageId, RecordHeader, Span, VolumeEpoch};
+    use crate::protocol::{ChangedByteRange, PageChange, PageId, RecordHeader, VolumeEpoch};
 
     fn header() -> RedoHeader {
         RedoHeader {
@@ -357,8 +357,8 @@ mod tests {
         }
     }
 
-    fn record(lsn: u64, change: Change) -> RedoEntry {
-        RedoEntry::Record(Record {
+    fn record(lsn: u64, change: PageChange) -> RedoEntry {
+        RedoEntry::Record(RedoRecord {
             header: RecordHeader {
                 lsn: Lsn(lsn),
                 previous: Lsn(lsn - 1),
@@ -371,24 +371,24 @@ mod tests {
     }
 
     fn time_mark(lsn: u64, at: u64) -> RedoEntry {
-        RedoEntry::TimeMark(TimeMark {
+        RedoEntry::TimeMark(LsnTimestamp {
             lsn: Lsn(lsn),
             at: UnixMillis(at),
         })
     }
 
     fn entries() -> Vec<RedoEntry> {
-        let span = Span {
+        let span = ChangedByteRange {
             offset: 3,
             bytes: Bytes::from_static(b"abc"),
         };
         vec![
             time_mark(10, 500),
-            record(11, Change::Spans(vec![span])),
-            record(12, Change::Image(Bytes::from_static(b"page"))),
+            record(11, PageChange::Spans(vec![span])),
+            record(12, PageChange::Image(Bytes::from_static(b"page"))),
             time_mark(12, 1_000),
-            record(113, Change::Discard),
-            record(114, Change::Mark),
+            record(113, PageChange::Discard),
+            record(114, PageChange::Mark),
             time_mark(114, 1_250),
         ]
     }
@@ -414,7 +414,7 @@ mod tests {
 
     #[test]
     fn a_record_stays_compressed_only_in_a_file_of_version_2() {
-        let change = Change::Image(Bytes::from(vec![7; 4_000]));
+        let change = PageChange::Image(Bytes::from(vec![7; 4_000]));
         let entry = |change| {
             let header = RecordHeader {
                 lsn: Lsn(99),
@@ -422,7 +422,7 @@ mod tests {
                 epoch: VolumeEpoch(1),
                 consistency_point: true,
             };
-            RedoEntry::Record(Record {
+            RedoEntry::Record(RedoRecord {
                 header,
                 page: PageId(0),
                 change,
@@ -463,7 +463,7 @@ mod tests {
         wanted.extend(b"\x01\0\0\0\0\0\0\0\x01\x0b\0\0\0\0\0\0\0\x03");
         wanted.extend(b"\x02\x0b\0\0\0\0\0\0\0\x09\0\0\0\0\0\0\0");
         wanted.extend(b"\0\x01\0\0\0\0\0\0\0\x0b\0\0\0\0\0\0\0");
-        let bytes = written(&[record(11, Change::Discard), time_mark(11, 9)]);
+        let bytes = written(&[record(11, PageChange::Discard), time_mark(11, 9)]);
         assert_eq!(bytes[..wanted.len()], wanted);
         let sum = u64::from_le_bytes(bytes[wanted.len()..].try_into().unwrap());
         assert_eq!(sum, xxhash_rust::xxh3::xxh3_64(&wanted));

@@ -13,9 +13,9 @@
 //! Owns the format of the files. Must not know where they are kept.
 
 mod file;
+mod merge;
 mod source;
-mod walk;
 
-pub use crate::calls::TimeMark;
+pub use crate::segment_rpc::LsnTimestamp;
 pub use file::{RedoEntry, RedoError, RedoHeader, RedoReader, RedoWriter};
-pub use source::{Complete, ReadError, RedoReading, RedoSource};
+pub use source::{DurableLogExtent, RedoCursor, RedoReadError, RedoSource};

@@ -5,14 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_region::transport::Caller;
+use quorate_region::transport::RpcClient;
 
-use crate::calls::{Keeps, PULL, PullFrom, Pulled, SegmentStatus, TIMES, TimeMark, TimesAbove};
-use crate::finder::Finder;
-use crate::layout::{Layout, Place};
-use crate::protocol::{GroupIndex, Lsn, Pull, SegmentId, VolumeEpoch};
+use crate::durable_lsn_finder::DurableLsnFinder;
+use crate::layout::{SegmentLocation, VolumeLayout};
+use crate::protocol::{GossipPull, GroupIndex, Lsn, SegmentId, VolumeEpoch};
 use crate::redo::file::RedoEntry;
-use crate::redo::walk::{Step, Walk};
+use crate::redo::merge::{GroupLogMerger, LogMergeStep};
+use crate::segment_rpc::{
+    LsnTimestamp, LsnTimestampsRequest, PULL, RecordPullRequest, RecordPullResponse,
+    RetentionScope, SegmentStatus, TIMES,
+};
 
 /// Longest wait for one segment's answer.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -21,7 +24,7 @@ const GIVEN_BYTES_MAX: usize = 4 << 20;
 
 /// Why reading a volume's log cannot continue.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ReadError {
+pub enum RedoReadError {
     /// The next records were coalesced into pages, and no segment has them any more.
     #[error("the segments no longer keep the log that follows LSN {0}")]
     Gone(Lsn),
@@ -32,41 +35,41 @@ pub enum ReadError {
 
 /// Reads a volume's redo log from its segments.
 pub struct RedoSource {
-    finder: Finder,
+    finder: DurableLsnFinder,
     own: NodeId,
 }
 
 /// A segment that has all of its group's records up to a durable LSN (VDL).
 #[derive(Debug, Clone)]
-struct Holder {
+struct CompleteSegment {
     segment: SegmentId,
-    place: Place,
+    place: SegmentLocation,
     /// The LSN of the protection group's last log record at or below the volume durable LSN.
     tail: Lsn,
 }
 
 /// How far a volume's log is durable according to its segments, and the segments that have it up to there.
 #[derive(Debug, Clone)]
-pub struct Complete {
+pub struct DurableLogExtent {
     /// The volume durable LSN (VDL).
     pub vdl: Lsn,
     /// An upper bound on the LSNs that were acknowledged before the segments were queried. None if some protection group had no
     /// read quorum of three responding segments.
     pub bound: Option<Lsn>,
-    holders: BTreeMap<GroupIndex, Vec<Holder>>,
+    holders: BTreeMap<GroupIndex, Vec<CompleteSegment>>,
 }
 
 impl RedoSource {
     /// Creates a log reader on the node `own`, which prefers segments on that node, then in its zone. `id` must be unique among the
     /// volume's readers.
     #[must_use]
-    pub fn new(caller: Arc<Caller>, layout: Layout, own: NodeId, id: u64) -> RedoSource {
-        let finder = Finder::new(caller, layout, id);
+    pub fn new(caller: Arc<RpcClient>, layout: VolumeLayout, own: NodeId, id: u64) -> RedoSource {
+        let finder = DurableLsnFinder::new(caller, layout, id);
         RedoSource { finder, own }
     }
 
     /// Updates the placement of the volume's segments.
-    pub fn set_layout(&mut self, layout: Layout) {
+    pub fn set_layout(&mut self, layout: VolumeLayout) {
         self.finder.layout = layout;
     }
 
@@ -74,12 +77,12 @@ impl RedoSource {
     pub async fn hold(&self, after: Lsn) {
         let finder = &self.finder;
         finder
-            .hold_and_keep(Some(after), Keeps::Records, &BTreeSet::new())
+            .hold_and_keep(Some(after), RetentionScope::Records, &BTreeSet::new())
             .await;
     }
 
     /// Releases the log records that the segments retain for this reader of the volume's log.
-    pub async fn let_go(&self) {
+    pub async fn release_hold(&self) {
         self.finder.hold(None, &BTreeSet::new()).await;
     }
 
@@ -87,7 +90,7 @@ impl RedoSource {
     ///
     /// # Errors
     /// `Unavailable` if some group has no responding segment with all records up to the last VDL that it learned.
-    pub async fn complete(&self) -> Result<Complete, ReadError> {
+    pub async fn complete(&self) -> Result<DurableLogExtent, RedoReadError> {
         let statuses = self.finder.statuses().await;
         let mut known: BTreeMap<GroupIndex, Lsn> = BTreeMap::new();
         for (segment, status) in statuses.iter().filter(|(_, status)| is_complete(status)) {
@@ -97,21 +100,24 @@ impl RedoSource {
         let missing = self.finder.layout.groups.keys();
         if let Some(group) = missing.into_iter().find(|group| !known.contains_key(group)) {
             let why = format!("no complete segment of protection group {group} answers");
-            return Err(ReadError::Unavailable(why));
+            return Err(RedoReadError::Unavailable(why));
         }
         let vdl = known.values().copied().min().unwrap_or_default();
-        let mut holders: BTreeMap<GroupIndex, Vec<Holder>> = BTreeMap::new();
+        let mut holders: BTreeMap<GroupIndex, Vec<CompleteSegment>> = BTreeMap::new();
         for (segment, status) in &statuses {
             let place = self.finder.layout.place(segment.group, segment.copy);
             if let Some(place) = place
                 && is_complete(status)
                 && status.complete.vdl >= vdl
             {
-                holders.entry(segment.group).or_default().push(Holder {
-                    segment: segment.clone(),
-                    place: place.clone(),
-                    tail: status.complete.tail,
-                });
+                holders
+                    .entry(segment.group)
+                    .or_default()
+                    .push(CompleteSegment {
+                        segment: segment.clone(),
+                        place: place.clone(),
+                        tail: status.complete.tail,
+                    });
             }
         }
         for of_group in holders.values_mut() {
@@ -121,7 +127,7 @@ impl RedoSource {
             });
         }
         let bound = self.finder.bound(&statuses);
-        Ok(Complete {
+        Ok(DurableLogExtent {
             vdl,
             bound,
             holders,
@@ -132,21 +138,21 @@ impl RedoSource {
     /// in if they lack the final one.
     pub async fn read<'a>(
         &'a self,
-        complete: &'a Complete,
+        complete: &'a DurableLogExtent,
         after: Lsn,
         now: UnixMillis,
-    ) -> RedoReading<'a> {
+    ) -> RedoCursor<'a> {
         let to = complete.vdl.max(after);
         let mut time_marks = self.time_marks(complete, after).await;
         time_marks.retain(|time_mark| time_mark.lsn <= to && time_mark.at <= now);
         if time_marks.last().is_none_or(|last| last.lsn < to) {
-            time_marks.push(TimeMark { lsn: to, at: now });
+            time_marks.push(LsnTimestamp { lsn: to, at: now });
         }
         time_marks.reverse();
-        RedoReading {
+        RedoCursor {
             source: self,
             complete,
-            walk: Walk::new(after, to),
+            walk: GroupLogMerger::new(after, to),
             received: BTreeMap::new(),
             turn: 0,
             time_marks,
@@ -154,19 +160,19 @@ impl RedoSource {
     }
 
     /// The timestamps of the VDLs above an LSN, from the one segment that knows most: different nodes' clocks must not be mixed.
-    async fn time_marks(&self, complete: &Complete, above: Lsn) -> Vec<TimeMark> {
+    async fn time_marks(&self, complete: &DurableLogExtent, above: Lsn) -> Vec<LsnTimestamp> {
         let mut most = Vec::new();
         let Some(holders) = complete.holders.values().next() else {
             return most;
         };
-        for Holder { segment, place, .. } in holders {
-            let question = TimesAbove {
+        for CompleteSegment { segment, place, .. } in holders {
+            let question = LsnTimestampsRequest {
                 segment: segment.clone(),
                 above,
             };
             let caller = &self.finder.caller;
             let call = caller.call(&place.node, place.address, TIMES, &question, CALL_TIMEOUT);
-            let time_marks: Result<Vec<TimeMark>, _> = call.await;
+            let time_marks: Result<Vec<LsnTimestamp>, _> = call.await;
             let time_marks = time_marks.unwrap_or_default();
             if time_marks.len() > most.len() {
                 most = time_marks;
@@ -182,19 +188,19 @@ fn is_complete(status: &SegmentStatus) -> bool {
 }
 
 /// A sequential read of a volume's log, in progress.
-pub struct RedoReading<'a> {
+pub struct RedoCursor<'a> {
     source: &'a RedoSource,
-    complete: &'a Complete,
-    walk: Walk,
+    complete: &'a DurableLogExtent,
+    walk: GroupLogMerger,
     /// The last record received from each group.
     received: BTreeMap<GroupIndex, Lsn>,
     /// The index of the segment to read from first, among a protection group's up-to-date segments.
     turn: usize,
     /// The LSN timestamps that are not yet returned to the log's reader, in reverse order.
-    time_marks: Vec<TimeMark>,
+    time_marks: Vec<LsnTimestamp>,
 }
 
-impl RedoReading<'_> {
+impl RedoCursor<'_> {
     /// The LSN read so far.
     #[must_use]
     pub fn at(&self) -> Lsn {
@@ -205,7 +211,7 @@ impl RedoReading<'_> {
     ///
     /// # Errors
     /// When the next records are unavailable. Entries returned earlier stay valid.
-    pub async fn next_entries(&mut self) -> Result<Vec<RedoEntry>, ReadError> {
+    pub async fn next_entries(&mut self) -> Result<Vec<RedoEntry>, RedoReadError> {
         let mut entries = Vec::new();
         let mut bytes = 0;
         while bytes < GIVEN_BYTES_MAX {
@@ -217,12 +223,12 @@ impl RedoReading<'_> {
                 continue;
             }
             match self.walk.step() {
-                Step::Record(record) => {
+                LogMergeStep::Record(record) => {
                     bytes += record.change.payload_bytes() + size_of::<RedoEntry>();
                     entries.push(RedoEntry::Record(record));
                 }
-                Step::Missing => self.ask().await?,
-                Step::End => break,
+                LogMergeStep::Missing => self.ask().await?,
+                LogMergeStep::End => break,
             }
         }
         Ok(entries)
@@ -230,7 +236,7 @@ impl RedoReading<'_> {
 
     /// Fetches more log records for each protection group that has none buffered. If none arrive, fetches all groups' records anew
     /// from other segments.
-    async fn ask(&mut self) -> Result<(), ReadError> {
+    async fn ask(&mut self) -> Result<(), RedoReadError> {
         let mut came = false;
         for (group, holders) in &self.complete.holders {
             if self.walk.is_offered(*group) {
@@ -252,7 +258,7 @@ impl RedoReading<'_> {
         self.received.clear();
         if self.turn > most.unwrap_or_default() {
             let why = format!("no segment has the log after LSN {}", self.walk.at());
-            return Err(ReadError::Unavailable(why));
+            return Err(RedoReadError::Unavailable(why));
         }
         Ok(())
     }
@@ -261,15 +267,15 @@ impl RedoReading<'_> {
     async fn ask_group(
         &mut self,
         group: GroupIndex,
-        holders: &[Holder],
+        holders: &[CompleteSegment],
         after: Lsn,
-    ) -> Result<bool, ReadError> {
+    ) -> Result<bool, RedoReadError> {
         let mut gone = 0;
         let turns = (0..holders.len()).map(|n| &holders[(n + self.turn) % holders.len()]);
-        for Holder { segment, place, .. } in turns {
-            let question = PullFrom {
+        for CompleteSegment { segment, place, .. } in turns {
+            let question = RecordPullRequest {
                 segment: segment.clone(),
-                pull: Pull {
+                pull: GossipPull {
                     history: VolumeEpoch(0),
                     scl: after,
                 },
@@ -277,8 +283,8 @@ impl RedoReading<'_> {
             let caller = &self.source.finder.caller;
             let call = caller.call(&place.node, place.address, PULL, &question, CALL_TIMEOUT);
             match call.await {
-                Ok(Pulled::Ok(pulled)) if pulled.coalesced => gone += 1,
-                Ok(Pulled::Ok(pulled)) => {
+                Ok(RecordPullResponse::Ok(pulled)) if pulled.coalesced => gone += 1,
+                Ok(RecordPullResponse::Ok(pulled)) => {
                     if let Some(history) = &pulled.history {
                         self.walk.learn(history);
                     }
@@ -289,12 +295,14 @@ impl RedoReading<'_> {
                     self.walk.offer(group, pulled.records);
                     return Ok(true);
                 }
-                Ok(Pulled::Err(e)) => tracing::debug!(%segment, error = %e, "no records of a log"),
+                Ok(RecordPullResponse::Err(e)) => {
+                    tracing::debug!(%segment, error = %e, "no records of a log")
+                }
                 Err(e) => tracing::debug!(%segment, error = %e, "no records of a log"),
             }
         }
         if gone == holders.len() {
-            return Err(ReadError::Gone(after));
+            return Err(RedoReadError::Gone(after));
         }
         Ok(false)
     }

@@ -3,16 +3,16 @@
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError};
 
-use crate::protocol::{Change, Record, SegmentId};
+use crate::protocol::{PageChange, RedoRecord, SegmentId};
 
-use super::codec::{Kind, put_create, put_discard, put_encrypted_record};
-use super::entry::{Entry, Position};
+use super::codec::{LogFrameKind, put_create, put_discard, put_encrypted_record};
+use super::cow_layers::CowLayerStack;
 use super::error::StoreError;
-use super::layers::Layers;
-use super::log::{Gathering, Queue};
+use super::log::{AppendBatchGuard, LogFrameQueue};
+use super::log_entry::{StoreLogEntry, StoreLogPosition};
 use super::options::QUEUE_BYTES_MAX;
-use super::segment::{Index, Segment, Slot};
-use super::segment_store::{Registry, SegmentStore};
+use super::segment::{RecordIndex, RecordIndexEntry, StoredSegment};
+use super::segment_store::{SegmentStore, SegmentsById};
 
 /// The largest allowed page size, in bytes.
 const PAGE_BYTES_MAX: u32 = 1 << 20;
@@ -24,7 +24,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When an entry contradicts the store's state, the write queue is full, or the store has stopped. Nothing is appended then.
-    pub fn append(&self, entries: Vec<Entry>) -> Result<Position, StoreError> {
+    pub fn append(&self, entries: Vec<StoreLogEntry>) -> Result<StoreLogPosition, StoreError> {
         let log = self.log();
         log.progress.check()?;
         let mut queue = log.queue();
@@ -40,45 +40,45 @@ impl SegmentStore {
             self.take(&mut queue, entry);
         }
         if queue.gatherings == 0 {
-            log.ring();
+            log.wake_writer();
         }
         Ok(queue.end())
     }
 
     /// Returns a guard that makes the following appends share one write and fsync.
-    pub(crate) fn gather(&self) -> Gathering<'_> {
+    pub(crate) fn gather(&self) -> AppendBatchGuard<'_> {
         self.log().gather()
     }
 
-    fn take(&self, queue: &mut Queue, entry: Entry) {
+    fn take(&self, queue: &mut LogFrameQueue, entry: StoreLogEntry) {
         match entry {
-            Entry::Create {
+            StoreLogEntry::Create {
                 segment,
                 page_bytes,
             } => self.take_create(queue, segment, page_bytes),
-            Entry::Drop { segment } => self.take_drop(queue, &segment),
-            Entry::Record { segment, record } => {
+            StoreLogEntry::Drop { segment } => self.take_drop(queue, &segment),
+            StoreLogEntry::Record { segment, record } => {
                 let segment = self.known(&segment);
                 self.take_record(queue, &segment, record);
             }
-            Entry::State { segment, bytes } => {
+            StoreLogEntry::State { segment, bytes } => {
                 let segment = self.known(&segment);
                 let mut index = segment.index();
-                let (at, _) = queue.push(segment.number, Kind::State, |out| {
+                let (at, _) = queue.push(segment.number, LogFrameKind::State, |out| {
                     out.extend_from_slice(&bytes);
                 });
                 index.state = Some(bytes);
                 index.state_at = at;
                 index.damage = None;
             }
-            Entry::Discard {
+            StoreLogEntry::Discard {
                 segment,
                 above,
                 below_epoch,
             } => {
                 let segment = self.known(&segment);
                 let mut index = segment.index();
-                queue.push(segment.number, Kind::Discard, |out| {
+                queue.push(segment.number, LogFrameKind::Discard, |out| {
                     put_discard(out, above, below_epoch);
                 });
                 index.discard(above, below_epoch);
@@ -86,26 +86,26 @@ impl SegmentStore {
         }
     }
 
-    fn known(&self, segment: &SegmentId) -> Arc<Segment> {
+    fn known(&self, segment: &SegmentId) -> Arc<StoredSegment> {
         let registry = self.inner.registry.read();
         let registry = registry.unwrap_or_else(PoisonError::into_inner);
         Arc::clone(registry.get(segment).expect("entries were checked"))
     }
 
-    fn take_create(&self, queue: &mut Queue, id: SegmentId, page_bytes: u32) {
+    fn take_create(&self, queue: &mut LogFrameQueue, id: SegmentId, page_bytes: u32) {
         let number = queue.next_number;
         queue.next_number += 1;
-        let (create_at, _) = queue.push(number, Kind::Create, |out| {
+        let (create_at, _) = queue.push(number, LogFrameKind::Create, |out| {
             put_create(out, &id, page_bytes);
         });
-        let mut index = Index::default();
+        let mut index = RecordIndex::default();
         index.create_at = create_at;
-        let segment = Segment::new(
+        let segment = StoredSegment::new(
             id.clone(),
             number,
             page_bytes,
             index,
-            Layers::own(number),
+            CowLayerStack::own(number),
             0,
         );
         let registry = self.inner.registry.write();
@@ -113,11 +113,11 @@ impl SegmentStore {
         registry.insert(id, Arc::new(segment));
     }
 
-    fn take_drop(&self, queue: &mut Queue, id: &SegmentId) {
+    fn take_drop(&self, queue: &mut LogFrameQueue, id: &SegmentId) {
         let registry = self.inner.registry.write();
         let mut registry = registry.unwrap_or_else(PoisonError::into_inner);
         let segment = registry.remove(id).expect("entries were checked");
-        queue.push(segment.number, Kind::Drop, |_| ());
+        queue.push(segment.number, LogFrameKind::Drop, |_| ());
         let mut index = segment.index();
         index.dropped = true;
         index.clear();
@@ -125,18 +125,23 @@ impl SegmentStore {
         self.dropped().push(segment);
     }
 
-    pub(super) fn take_record(&self, queue: &mut Queue, segment: &Arc<Segment>, record: Record) {
+    pub(super) fn take_record(
+        &self,
+        queue: &mut LogFrameQueue,
+        segment: &Arc<StoredSegment>,
+        record: RedoRecord,
+    ) {
         let mut index = segment.index();
         let header = record.header;
         let page = record.page;
         if header.lsn <= index.coalesced_to {
             return;
         }
-        let (position, len) = queue.push(segment.number, Kind::Record, |out| {
+        let (position, len) = queue.push(segment.number, LogFrameKind::Record, |out| {
             put_encrypted_record(out, &record, &self.log().options.cipher);
         });
         let payload = record.change.payload_bytes();
-        index.insert(Slot {
+        index.insert(RecordIndexEntry {
             header,
             page,
             position,
@@ -150,7 +155,7 @@ impl SegmentStore {
 }
 
 /// Validates each entry against the store's state, including the effects of the entries before it.
-fn check(registry: &Registry, entries: &[Entry]) -> Result<(), StoreError> {
+fn check(registry: &SegmentsById, entries: &[StoreLogEntry]) -> Result<(), StoreError> {
     // The page size of each segment that these entries create; none for those that they drop.
     let mut changed: HashMap<&SegmentId, Option<u32>> = HashMap::new();
     let page_bytes = |changed: &HashMap<&SegmentId, Option<u32>>, id: &SegmentId| {
@@ -162,7 +167,7 @@ fn check(registry: &Registry, entries: &[Entry]) -> Result<(), StoreError> {
         let there = page_bytes(&changed, id);
         let unknown = || StoreError::UnknownSegment(id.clone());
         match entry {
-            Entry::Create { page_bytes, .. } => {
+            StoreLogEntry::Create { page_bytes, .. } => {
                 if there.is_some() {
                     return Err(StoreError::SegmentExists(id.clone()));
                 }
@@ -171,15 +176,17 @@ fn check(registry: &Registry, entries: &[Entry]) -> Result<(), StoreError> {
                 }
                 changed.insert(id, Some(*page_bytes));
             }
-            Entry::Drop { .. } => {
+            StoreLogEntry::Drop { .. } => {
                 there.ok_or_else(unknown)?;
                 changed.insert(id, None);
             }
-            Entry::State { .. } => {
+            StoreLogEntry::State { .. } => {
                 there.ok_or_else(unknown)?;
             }
-            Entry::Record { record, .. } => check_record(record, there.ok_or_else(unknown)?)?,
-            Entry::Discard { above, .. } => {
+            StoreLogEntry::Record { record, .. } => {
+                check_record(record, there.ok_or_else(unknown)?)?
+            }
+            StoreLogEntry::Discard { above, .. } => {
                 there.ok_or_else(unknown)?;
                 let segment = registry.get(id).filter(|_| !changed.contains_key(id));
                 let coalescing_to = segment.map(|segment| segment.index().coalescing_to);
@@ -192,14 +199,14 @@ fn check(registry: &Registry, entries: &[Entry]) -> Result<(), StoreError> {
     Ok(())
 }
 
-fn check_record(record: &Record, page_bytes: u32) -> Result<(), StoreError> {
+fn check_record(record: &RedoRecord, page_bytes: u32) -> Result<(), StoreError> {
     let page_bytes = page_bytes as usize;
     let fits = match &record.change {
         // Compressed changes are validated only when they are applied to pages, so that commits do not pay for decompression.
-        Change::Mark | Change::Discard | Change::CompressedSpans(_) => true,
-        Change::CompressedImage(bytes) => bytes.plain_bytes() <= page_bytes,
-        Change::Image(bytes) => bytes.len() <= page_bytes,
-        Change::Spans(spans) => spans
+        PageChange::Mark | PageChange::Discard | PageChange::CompressedSpans(_) => true,
+        PageChange::CompressedImage(bytes) => bytes.plain_bytes() <= page_bytes,
+        PageChange::Image(bytes) => bytes.len() <= page_bytes,
+        PageChange::Spans(spans) => spans
             .iter()
             .all(|span| span.offset as usize + span.bytes.len() <= page_bytes),
     };
@@ -212,16 +219,16 @@ fn check_record(record: &Record, page_bytes: u32) -> Result<(), StoreError> {
     Ok(())
 }
 
-impl Entry {
+impl StoreLogEntry {
     /// The segment that the entry belongs to.
     #[must_use]
     pub fn segment(&self) -> &SegmentId {
         match self {
-            Entry::Create { segment, .. }
-            | Entry::Record { segment, .. }
-            | Entry::State { segment, .. }
-            | Entry::Discard { segment, .. }
-            | Entry::Drop { segment } => segment,
+            StoreLogEntry::Create { segment, .. }
+            | StoreLogEntry::Record { segment, .. }
+            | StoreLogEntry::State { segment, .. }
+            | StoreLogEntry::Discard { segment, .. }
+            | StoreLogEntry::Drop { segment } => segment,
         }
     }
 }

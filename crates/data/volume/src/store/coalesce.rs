@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::protocol::{Change, Compressed, Lsn, PageId, Record, SegmentId, without_zeros};
+use crate::protocol::{Lsn, Lz4Bytes, PageChange, PageId, RedoRecord, SegmentId, without_zeros};
 
 use super::error::StoreError;
-use super::kept::{Keep, Kept};
-use super::pace::Pace;
-use super::page_store::{Batch, Meta, SupersededKey, with_zeros};
-use super::segment::{Segment, Slot};
+use super::page_store::{PageStoreBatch, SegmentMetadata, SupersededVersionKey, with_zeros};
+use super::readable_lsns::{LsnsToRetain, ReadableLsns};
+use super::segment::{RecordIndexEntry, StoredSegment};
 use super::segment_store::SegmentStore;
+use super::throttle::BackgroundThrottle;
 
 /// Maximum pages that one coalescing batch changes; the next constant limits the bytes of their records. The limit counts pages,
 /// not records: each batch ends with a sync, and many commits change the same page of the engine's log.
@@ -25,8 +25,8 @@ const REMOVED_ROWS_MAX: usize = 128;
 
 /// A batch of page changes for one segment, with the bytes that it adds and removes.
 pub(super) struct PageBatch<'a> {
-    pub(super) segment: &'a Segment,
-    pub(super) batch: Batch,
+    pub(super) segment: &'a StoredSegment,
+    pub(super) batch: PageStoreBatch,
     pub(super) added: u64,
     pub(super) removed: u64,
 }
@@ -44,7 +44,7 @@ impl SegmentStore {
         &self,
         segment: &SegmentId,
         up_to: Lsn,
-        keep: &Keep,
+        keep: &LsnsToRetain,
     ) -> Result<Lsn, StoreError> {
         let segment = self.segment(segment)?;
         let reached = self.coalesce_pages(&segment, up_to, keep)?;
@@ -54,9 +54,9 @@ impl SegmentStore {
 
     fn coalesce_pages(
         &self,
-        segment: &Arc<Segment>,
+        segment: &Arc<StoredSegment>,
         up_to: Lsn,
-        keep: &Keep,
+        keep: &LsnsToRetain,
     ) -> Result<Lsn, StoreError> {
         let _one = segment.pages();
         let (target, kept) = {
@@ -81,10 +81,10 @@ impl SegmentStore {
     /// Applies one batch of log records, up to `target`, to the segment's pages. False if none were left.
     fn coalesce_chunk(
         &self,
-        segment: &Arc<Segment>,
+        segment: &Arc<StoredSegment>,
         target: Lsn,
-        kept: &Kept,
-        pace: &mut Pace<'_>,
+        kept: &ReadableLsns,
+        pace: &mut BackgroundThrottle<'_>,
     ) -> Result<bool, StoreError> {
         let pages_max = if pace.yields() {
             YIELDING_PAGES_MAX
@@ -95,7 +95,7 @@ impl SegmentStore {
         let Some(last) = slots.last().map(|slot| slot.header.lsn) else {
             return Ok(false);
         };
-        let mut by_page: BTreeMap<PageId, Vec<Record>> = BTreeMap::new();
+        let mut by_page: BTreeMap<PageId, Vec<RedoRecord>> = BTreeMap::new();
         for slot in &slots {
             // Retry if log truncation has moved the record: the index then has its new position.
             let record = self.attempt(|| {
@@ -118,8 +118,8 @@ impl SegmentStore {
         &self,
         pages: &mut PageBatch<'_>,
         page: PageId,
-        records: &[Record],
-        kept: &Kept,
+        records: &[RedoRecord],
+        kept: &ReadableLsns,
     ) -> Result<(), StoreError> {
         let store = &self.inner.pages;
         let layers = pages.segment.layers();
@@ -130,7 +130,7 @@ impl SegmentStore {
         let own = found.as_ref().filter(|found| found.is_own);
         let mut before = own.map(|found| (found.version.lsn, found.version.len));
         let records = &records[records.partition_point(|record| record.header.lsn <= base)..];
-        let mut previous: Option<Compressed> = None;
+        let mut previous: Option<Lz4Bytes> = None;
         // Apply consecutive records together where no reader needs the page versions between them.
         for run in records.chunk_by(|one, next| !kept.needs(one.header.lsn, next.header.lsn)) {
             let lsn = run[run.len() - 1].header.lsn;
@@ -156,8 +156,8 @@ impl SegmentStore {
         page: PageId,
         before: Option<(Lsn, u64)>,
         lsn: Lsn,
-        bytes: Compressed,
-        kept: &Kept,
+        bytes: Lz4Bytes,
+        kept: &ReadableLsns,
     ) -> Result<Option<(Lsn, u64)>, StoreError> {
         let store = &self.inner.pages;
         let layers = pages.segment.layers();
@@ -197,18 +197,18 @@ impl SegmentStore {
     /// days.
     fn sweep(
         &self,
-        segment: &Arc<Segment>,
-        kept: &Kept,
-        pace: &mut Pace<'_>,
+        segment: &Arc<StoredSegment>,
+        kept: &ReadableLsns,
+        pace: &mut BackgroundThrottle<'_>,
     ) -> Result<(), StoreError> {
         let by = kept.unchanged_below(&segment.index().swept);
-        let mut next = Some(SupersededKey::first(segment.layers().own, by));
+        let mut next = Some(SupersededVersionKey::first(segment.layers().own, by));
         while let Some(from) = next {
             next = self.remove_superseded(segment, kept, from)?;
             pace.rest();
         }
         let mut index = segment.index();
-        index.swept = Kept {
+        index.swept = ReadableLsns {
             oldest: kept.oldest.min(index.coalesced_to),
             points: kept.points.clone(),
         };
@@ -218,10 +218,10 @@ impl SegmentStore {
     /// Removes a batch of page versions that nobody can read. Returns where to resume, if any remain.
     fn remove_superseded(
         &self,
-        segment: &Arc<Segment>,
-        kept: &Kept,
-        from: SupersededKey,
-    ) -> Result<Option<SupersededKey>, StoreError> {
+        segment: &Arc<StoredSegment>,
+        kept: &ReadableLsns,
+        from: SupersededVersionKey,
+    ) -> Result<Option<SupersededVersionKey>, StoreError> {
         let mut pages = self.page_batch(segment);
         let store = &self.inner.pages;
         let found = store.remove_superseded(&mut pages.batch, from, kept, REMOVED_ROWS_MAX);
@@ -234,7 +234,7 @@ impl SegmentStore {
         Ok(removed.next)
     }
 
-    pub(super) fn page_batch<'a>(&self, segment: &'a Segment) -> PageBatch<'a> {
+    pub(super) fn page_batch<'a>(&self, segment: &'a StoredSegment) -> PageBatch<'a> {
         PageBatch {
             segment,
             batch: self.inner.pages.batch(),
@@ -256,7 +256,7 @@ impl SegmentStore {
         }
         let stored = segment.stored_bytes.load(Ordering::Relaxed) + pages.added;
         let stored = stored.saturating_sub(pages.removed);
-        let meta = Meta {
+        let meta = SegmentMetadata {
             id: segment.id.clone(),
             page_bytes: segment.page_bytes,
             coalesced_to,
@@ -276,12 +276,12 @@ impl SegmentStore {
 /// Applies log records to the page image `under`, and returns the compressed result. A lone record that is already a compressed
 /// page image is returned unchanged.
 fn result_of(
-    segment: &Segment,
+    segment: &StoredSegment,
     under: &[u8],
-    records: &[Record],
-) -> Result<Compressed, StoreError> {
+    records: &[RedoRecord],
+) -> Result<Lz4Bytes, StoreError> {
     if let [only] = records
-        && let Change::CompressedImage(bytes) = &only.change
+        && let PageChange::CompressedImage(bytes) = &only.change
     {
         return Ok(bytes.clone());
     }
@@ -291,11 +291,11 @@ fn result_of(
             return Err(segment.bad_record(record.header.lsn));
         }
     }
-    Ok(Compressed::of(without_zeros(&image)))
+    Ok(Lz4Bytes::of(without_zeros(&image)))
 }
 
 /// The next batch of log records to apply to pages: up to the LSN `target`, and touching at most `pages_max` pages.
-fn chunk_of(segment: &Segment, target: Lsn, pages_max: usize) -> Vec<Slot> {
+fn chunk_of(segment: &StoredSegment, target: Lsn, pages_max: usize) -> Vec<RecordIndexEntry> {
     let index = segment.index();
     let mut bytes = 0;
     let mut pages = HashSet::new();

@@ -14,11 +14,11 @@ use bytes::{Buf, BufMut, Bytes};
 use quorate_cipher::Cipher;
 
 use crate::protocol::{
-    Change, Compressed, GroupIndex, Lsn, PageId, Record, RecordHeader, SegmentId, VolumeEpoch,
-    VolumeId, get_spans, put_spans,
+    GroupIndex, Lsn, Lz4Bytes, PageChange, PageId, RecordHeader, RedoRecord, SegmentId,
+    VolumeEpoch, VolumeId, get_spans, put_spans,
 };
 
-use super::entry::Damage;
+use super::log_entry::SegmentDamage;
 
 /// The log file format version. Version 2 adds compressed records, and version 3 encrypted ones. Older files are read unchanged.
 pub(super) const FILE_VERSION: u32 = 3;
@@ -28,16 +28,15 @@ pub(super) const FRAME_HEADER_BYTES: usize = 20;
 pub(super) const BATCH_MAGIC: [u8; 4] = *b"QvB1";
 const FILE_MAGIC: [u8; 8] = *b"QvolLog\n";
 
-/// The header of a log file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct FileHeader {
+pub(super) struct LogFileHeader {
     pub(super) version: u32,
     /// The lowest segment number that was still unused when the file was created.
     pub(super) next_number: u32,
     pub(super) start: u64,
 }
 
-impl FileHeader {
+impl LogFileHeader {
     pub(super) fn encode(self) -> [u8; FILE_HEADER_BYTES] {
         let mut out = Vec::with_capacity(FILE_HEADER_BYTES);
         out.put_slice(&FILE_MAGIC);
@@ -49,12 +48,12 @@ impl FileHeader {
         out.try_into().expect("it was made that long")
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Option<FileHeader> {
+    pub(super) fn decode(bytes: &[u8]) -> Option<LogFileHeader> {
         let mut rest = bytes.get(..28)?;
         let is_intact = crc32fast::hash(&rest[..24]) == (&rest[24..]).get_u32_le();
         (is_intact && rest[..8] == FILE_MAGIC).then(|| {
             rest.advance(8);
-            FileHeader {
+            LogFileHeader {
                 version: rest.get_u32_le(),
                 next_number: rest.get_u32_le(),
                 start: rest.get_u64_le(),
@@ -86,10 +85,9 @@ pub(super) fn open_batch(bytes: &[u8], position: u64) -> Option<usize> {
     (head.get_u64_le() == position && head.get_u32_le() == crc).then_some(body)
 }
 
-/// The kind of a log frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
-pub(super) enum Kind {
+pub(super) enum LogFrameKind {
     Create = 1,
     State = 2,
     Record = 3,
@@ -101,16 +99,16 @@ pub(super) enum Kind {
     Restart = 7,
 }
 
-impl Kind {
-    fn of(byte: u8) -> Option<Kind> {
+impl LogFrameKind {
+    fn of(byte: u8) -> Option<LogFrameKind> {
         [
-            Kind::Create,
-            Kind::State,
-            Kind::Record,
-            Kind::Discard,
-            Kind::Drop,
-            Kind::Damage,
-            Kind::Restart,
+            LogFrameKind::Create,
+            LogFrameKind::State,
+            LogFrameKind::Record,
+            LogFrameKind::Discard,
+            LogFrameKind::Drop,
+            LogFrameKind::Damage,
+            LogFrameKind::Restart,
         ]
         .into_iter()
         .find(|kind| *kind as u8 == byte)
@@ -121,7 +119,7 @@ impl Kind {
 pub(super) fn push_frame(
     out: &mut Vec<u8>,
     number: u32,
-    kind: Kind,
+    kind: LogFrameKind,
     payload: impl FnOnce(&mut Vec<u8>),
 ) -> u32 {
     let from = out.len();
@@ -140,9 +138,9 @@ pub(super) fn push_frame(
 
 /// A decoded log frame.
 #[derive(Debug, Clone)]
-pub(super) struct Frame {
+pub(super) struct LogFrame {
     pub(super) number: u32,
-    pub(super) kind: Kind,
+    pub(super) kind: LogFrameKind,
     /// The frame's size in bytes, including its header.
     pub(super) len: usize,
     /// The frame's payload; none if its checksum does not match.
@@ -150,12 +148,12 @@ pub(super) struct Frame {
 }
 
 /// Decodes the log frame at the start of `bytes`; none if its header is corrupt or it is truncated.
-pub(super) fn open_frame(bytes: &Bytes) -> Option<Frame> {
+pub(super) fn open_frame(bytes: &Bytes) -> Option<LogFrame> {
     let mut head = bytes.get(..FRAME_HEADER_BYTES)?;
     let is_intact = crc32fast::hash(&head[..16]) == (&head[16..]).get_u32_le();
     let payload_bytes = head.get_u32_le() as usize;
     let number = head.get_u32_le();
-    let kind = Kind::of(head[0])?;
+    let kind = LogFrameKind::of(head[0])?;
     head.advance(4);
     let crc = head.get_u32_le();
     let len = FRAME_HEADER_BYTES + payload_bytes;
@@ -164,7 +162,7 @@ pub(super) fn open_frame(bytes: &Bytes) -> Option<Frame> {
     }
     let payload = bytes.slice(FRAME_HEADER_BYTES..len);
     let payload = (crc32fast::hash(&payload) == crc).then_some(payload);
-    Some(Frame {
+    Some(LogFrame {
         number,
         kind,
         len,
@@ -182,13 +180,13 @@ const COMPRESSED_SPANS: u8 = 5;
 const ENCRYPTED: u8 = 6;
 const PLACE_BYTES: usize = 33;
 
-pub(crate) fn put_record(out: &mut Vec<u8>, record: &Record) {
+pub(crate) fn put_record(out: &mut Vec<u8>, record: &RedoRecord) {
     put_place(out, record);
     put_change(out, &record.change);
 }
 
 /// Encodes a record with its change encrypted. The header stays in plaintext, so that startup decrypts nothing.
-pub(super) fn put_encrypted_record(out: &mut Vec<u8>, record: &Record, cipher: &Cipher) {
+pub(super) fn put_encrypted_record(out: &mut Vec<u8>, record: &RedoRecord, cipher: &Cipher) {
     put_place(out, record);
     let place: [u8; PLACE_BYTES] = *out.last_chunk().expect("it was just written");
     out.put_u8(ENCRYPTED);
@@ -196,7 +194,7 @@ pub(super) fn put_encrypted_record(out: &mut Vec<u8>, record: &Record, cipher: &
 }
 
 /// Decodes and decrypts a record. Also reads the unencrypted records of older files.
-pub(super) fn get_encrypted_record(bytes: Bytes, cipher: &Cipher) -> Option<Record> {
+pub(super) fn get_encrypted_record(bytes: Bytes, cipher: &Cipher) -> Option<RedoRecord> {
     match bytes.split_at_checked(PLACE_BYTES)? {
         (place, [ENCRYPTED, encrypted @ ..]) => get_record(
             [place, &cipher.decrypt(place, encrypted).ok()?]
@@ -207,7 +205,7 @@ pub(super) fn get_encrypted_record(bytes: Bytes, cipher: &Cipher) -> Option<Reco
     }
 }
 
-fn put_place(out: &mut Vec<u8>, record: &Record) {
+fn put_place(out: &mut Vec<u8>, record: &RedoRecord) {
     out.put_u64_le(record.header.lsn.0);
     out.put_u64_le(record.header.previous.0);
     out.put_u64_le(record.header.epoch.0);
@@ -215,23 +213,23 @@ fn put_place(out: &mut Vec<u8>, record: &Record) {
     out.put_u64_le(record.page.0);
 }
 
-fn put_change(out: &mut Vec<u8>, change: &Change) {
+fn put_change(out: &mut Vec<u8>, change: &PageChange) {
     match change {
-        Change::Mark => out.put_u8(MARK),
-        Change::Discard => out.put_u8(DISCARD),
-        Change::Image(bytes) => {
+        PageChange::Mark => out.put_u8(MARK),
+        PageChange::Discard => out.put_u8(DISCARD),
+        PageChange::Image(bytes) => {
             out.put_u8(IMAGE);
             out.put_slice(bytes);
         }
-        Change::Spans(spans) => {
+        PageChange::Spans(spans) => {
             out.put_u8(SPANS);
             put_spans(out, spans);
         }
-        Change::CompressedImage(bytes) => {
+        PageChange::CompressedImage(bytes) => {
             out.put_u8(COMPRESSED_IMAGE);
             out.put_slice(&bytes.0);
         }
-        Change::CompressedSpans(bytes) => {
+        PageChange::CompressedSpans(bytes) => {
             out.put_u8(COMPRESSED_SPANS);
             out.put_slice(&bytes.0);
         }
@@ -252,18 +250,18 @@ pub(super) fn get_place(bytes: &mut impl Buf) -> Option<(RecordHeader, PageId)> 
     Some((header, PageId(bytes.get_u64_le())))
 }
 
-pub(crate) fn get_record(mut bytes: Bytes) -> Option<Record> {
+pub(crate) fn get_record(mut bytes: Bytes) -> Option<RedoRecord> {
     let (header, page) = get_place(&mut bytes)?;
     let change = match bytes.try_get_u8().ok()? {
-        MARK => Change::Mark,
-        DISCARD => Change::Discard,
-        IMAGE => Change::Image(bytes),
-        SPANS => Change::Spans(get_spans(bytes)?),
-        COMPRESSED_IMAGE => Change::CompressedImage(Compressed(bytes)),
-        COMPRESSED_SPANS => Change::CompressedSpans(Compressed(bytes)),
+        MARK => PageChange::Mark,
+        DISCARD => PageChange::Discard,
+        IMAGE => PageChange::Image(bytes),
+        SPANS => PageChange::Spans(get_spans(bytes)?),
+        COMPRESSED_IMAGE => PageChange::CompressedImage(Lz4Bytes(bytes)),
+        COMPRESSED_SPANS => PageChange::CompressedSpans(Lz4Bytes(bytes)),
         _ => return None,
     };
-    Some(Record {
+    Some(RedoRecord {
         header,
         page,
         change,
@@ -300,14 +298,14 @@ pub(super) fn get_discard(mut bytes: Bytes) -> Option<(Lsn, VolumeEpoch)> {
     Some((above, VolumeEpoch(bytes.try_get_u64_le().ok()?)))
 }
 
-pub(super) fn put_damage(out: &mut Vec<u8>, damage: &Damage) {
+pub(super) fn put_damage(out: &mut Vec<u8>, damage: &SegmentDamage) {
     out.put_u64_le(damage.intact_to.0);
     out.put_u8(u8::from(damage.discards_lost));
     out.put_u8(u8::from(damage.state_lost));
 }
 
-pub(super) fn get_damage(mut bytes: Bytes) -> Option<Damage> {
-    Some(Damage {
+pub(super) fn get_damage(mut bytes: Bytes) -> Option<SegmentDamage> {
+    Some(SegmentDamage {
         intact_to: Lsn(bytes.try_get_u64_le().ok()?),
         discards_lost: bytes.try_get_u8().ok()? != 0,
         state_lost: bytes.try_get_u8().ok()? != 0,
@@ -319,20 +317,21 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::protocol::Span;
+    use crate::protocol::ChangedByteRange;
 
-    fn record() -> impl Strategy<Value = Record> {
+    fn record() -> impl Strategy<Value = RedoRecord> {
         let bytes = || proptest::collection::vec(any::<u8>(), 0..50).prop_map(Bytes::from);
-        let span = (any::<u32>(), bytes()).prop_map(|(offset, bytes)| Span { offset, bytes });
+        let span =
+            (any::<u32>(), bytes()).prop_map(|(offset, bytes)| ChangedByteRange { offset, bytes });
         let change = prop_oneof![
-            Just(Change::Mark),
-            Just(Change::Discard),
-            bytes().prop_map(Change::Image),
-            proptest::collection::vec(span, 0..4).prop_map(Change::Spans),
+            Just(PageChange::Mark),
+            Just(PageChange::Discard),
+            bytes().prop_map(PageChange::Image),
+            proptest::collection::vec(span, 0..4).prop_map(PageChange::Spans),
         ];
         let numbers = (any::<u64>(), any::<u64>(), any::<u64>(), any::<u64>());
         (numbers, any::<bool>(), change).prop_map(
-            |((lsn, previous, epoch, page), consistency_point, change)| Record {
+            |((lsn, previous, epoch, page), consistency_point, change)| RedoRecord {
                 header: RecordHeader {
                     lsn: Lsn(lsn),
                     previous: Lsn(previous),
@@ -349,17 +348,17 @@ mod tests {
         #[test]
         fn a_record_comes_back_from_its_frame(record in record(), number: u32) {
             let mut out = Vec::new();
-            let len = push_frame(&mut out, number, Kind::Record, |out| put_record(out, &record));
+            let len = push_frame(&mut out, number, LogFrameKind::Record, |out| put_record(out, &record));
             prop_assert_eq!(len as usize, out.len());
             let frame = open_frame(&Bytes::from(out)).unwrap();
-            prop_assert_eq!((frame.number, frame.kind), (number, Kind::Record));
+            prop_assert_eq!((frame.number, frame.kind), (number, LogFrameKind::Record));
             prop_assert_eq!(get_record(frame.payload.unwrap()), Some(record));
         }
 
         #[test]
         fn any_bytes_are_read_without_a_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
             let bytes = Bytes::from(bytes);
-            let _ = FileHeader::decode(&bytes);
+            let _ = LogFileHeader::decode(&bytes);
             let _ = open_batch(&bytes, 0);
             let _ = open_frame(&bytes);
             let _ = get_record(bytes.clone());
@@ -371,12 +370,12 @@ mod tests {
 
     #[test]
     fn other_things_come_back_too() {
-        let header = FileHeader {
+        let header = LogFileHeader {
             version: FILE_VERSION,
             next_number: 7,
             start: 1 << 40,
         };
-        assert_eq!(FileHeader::decode(&header.encode()), Some(header));
+        assert_eq!(LogFileHeader::decode(&header.encode()), Some(header));
         let segment = SegmentId {
             volume: VolumeId(String::from("vol-é")),
             group: GroupIndex(3),
@@ -385,7 +384,7 @@ mod tests {
         let mut out = Vec::new();
         put_create(&mut out, &segment, 16_384);
         assert_eq!(get_create(Bytes::from(out)), Some((segment, 16_384)));
-        let damage = Damage {
+        let damage = SegmentDamage {
             intact_to: Lsn(5),
             discards_lost: true,
             state_lost: false,

@@ -5,20 +5,20 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use crate::protocol::{Compressed, Lsn, PageId, SegmentId, without_zeros};
+use crate::protocol::{Lsn, Lz4Bytes, PageId, SegmentId, without_zeros};
 
+use super::cow_layers::{CowLayerStack, is_unmoved};
 use super::error::StoreError;
-use super::layers::{Layers, is_unmoved};
-use super::page_store::{Version, with_zeros};
+use super::page_store::{PageVersion, with_zeros};
 use super::read::check_age;
-use super::segment::{Segment, UNREADABLE};
+use super::segment::{StoredSegment, UNREADABLE};
 use super::segment_store::SegmentStore;
 
 /// Pages in their newest versions, and the page to resume at; none at the end.
-pub type PagesPart = (Vec<(PageId, Lsn, Bytes)>, Option<PageId>);
+pub type PageCopyBatch = (Vec<(PageId, Lsn, Bytes)>, Option<PageId>);
 
 /// Damaged pages with the LSNs of their versions, and the page to resume at; none at the end.
-pub type Scrubbed = (Vec<(PageId, Lsn)>, Option<PageId>);
+pub type ScrubBatchResult = (Vec<(PageId, Lsn)>, Option<PageId>);
 
 impl SegmentStore {
     /// Repairs a page by storing a peer's version of it, which includes all records at or below `lsn`. Unless it takes the place
@@ -69,7 +69,7 @@ impl SegmentStore {
             (index.coalesced_to, index.oldest())
         };
         let bytes = without_zeros(bytes);
-        pages.batch.put(own, page, lsn, Compressed::of(bytes));
+        pages.batch.put(own, page, lsn, Lz4Bytes::of(bytes));
         pages.added += bytes.len() as u64;
         self.commit(pages, coalesced_to, oldest)
     }
@@ -121,14 +121,14 @@ impl SegmentStore {
                 return Err(StoreError::Refused("a page of that length"));
             }
             let bytes = without_zeros(bytes);
-            pages.batch.put(own, *page, *lsn, Compressed::of(bytes));
+            pages.batch.put(own, *page, *lsn, Lz4Bytes::of(bytes));
             pages.added += bytes.len() as u64;
         }
         let coalesced_to = segment.index().coalesced_to;
         self.commit(pages, coalesced_to, UNREADABLE)
     }
 
-    fn versions_of(&self, layer: u32, page: PageId) -> Result<Vec<Version>, StoreError> {
+    fn versions_of(&self, layer: u32, page: PageId) -> Result<Vec<PageVersion>, StoreError> {
         let all = self.inner.pages.versions(layer, page);
         let of_page = all.take_while(|version| match version {
             Ok(version) => version.page == page,
@@ -149,7 +149,7 @@ impl SegmentStore {
         segment: &SegmentId,
         from: PageId,
         bytes_max: usize,
-    ) -> Result<PagesPart, StoreError> {
+    ) -> Result<PageCopyBatch, StoreError> {
         let segment = self.segment(segment)?;
         let part = self.attempt(|| {
             let layers = segment.layers();
@@ -163,11 +163,11 @@ impl SegmentStore {
 
     fn collect_pages(
         &self,
-        segment: &Segment,
-        layers: &Layers,
+        segment: &StoredSegment,
+        layers: &CowLayerStack,
         from: PageId,
         bytes_max: usize,
-    ) -> Result<PagesPart, StoreError> {
+    ) -> Result<PageCopyBatch, StoreError> {
         let mut found = Vec::new();
         let mut bytes_left = bytes_max;
         let mut last = None;
@@ -270,7 +270,7 @@ impl SegmentStore {
     /// When the segment is unknown or the store has stopped.
     pub fn clear_pages(&self, segment: &SegmentId) -> Result<(), StoreError> {
         let segment = self.segment(segment)?;
-        let _layering = self.layering();
+        let _layering = self.lock_layers();
         let _one = segment.pages();
         segment.index().begin_at(UNREADABLE);
         segment.stored_bytes.store(0, Ordering::Relaxed);
@@ -289,7 +289,7 @@ impl SegmentStore {
         segment: &SegmentId,
         from: PageId,
         pages_max: usize,
-    ) -> Result<Scrubbed, StoreError> {
+    ) -> Result<ScrubBatchResult, StoreError> {
         let segment = self.segment(segment)?;
         self.attempt(|| {
             let layers = segment.layers();
@@ -300,11 +300,11 @@ impl SegmentStore {
 
     fn scrub_layers(
         &self,
-        segment: &Segment,
-        layers: &Layers,
+        segment: &StoredSegment,
+        layers: &CowLayerStack,
         from: PageId,
         pages_max: usize,
-    ) -> Result<Scrubbed, StoreError> {
+    ) -> Result<ScrubBatchResult, StoreError> {
         let mut damaged = Vec::new();
         let mut seen = 0;
         let mut last = None;
@@ -340,11 +340,11 @@ impl SegmentStore {
 
     /// Removes the stored pages of deleted segments, to free their disk space.
     pub(super) fn remove_dropped(&self) -> Result<(), StoreError> {
-        let dropped: Vec<Arc<Segment>> = std::mem::take(&mut *self.dropped());
+        let dropped: Vec<Arc<StoredSegment>> = std::mem::take(&mut *self.dropped());
         if dropped.is_empty() {
             return Ok(());
         }
-        let _layering = self.layering();
+        let _layering = self.lock_layers();
         for segment in dropped {
             let _one = segment.pages();
             let removed = self.inner.pages.remove_segment(segment.number);

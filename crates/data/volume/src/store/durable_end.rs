@@ -14,7 +14,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use super::log::Log;
+use super::log::StoreLog;
 
 pub(super) const FILE: &str = "durable-end";
 const MAGIC: &[u8; 8] = b"QLOGEND1";
@@ -41,18 +41,18 @@ fn write(file: &File, end: u64) -> io::Result<()> {
 }
 
 /// The thread that keeps the file current. Dropping this records the last position, and joins the thread.
-pub(super) struct EndRecorder {
-    log: Arc<Log>,
+pub(super) struct DurableEndRecorder {
+    log: Arc<StoreLog>,
     running: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
 }
 
-impl EndRecorder {
+impl DurableEndRecorder {
     /// `synced` has a message after the log has grown.
     pub(super) fn start(
         store: &Path,
-        log: &Arc<Log>,
+        log: &Arc<StoreLog>,
         synced: Receiver<()>,
-    ) -> io::Result<EndRecorder> {
+    ) -> io::Result<DurableEndRecorder> {
         let file = File::options()
             .write(true)
             .create(true)
@@ -75,14 +75,14 @@ impl EndRecorder {
                 }
                 record();
             })?;
-        Ok(EndRecorder {
+        Ok(DurableEndRecorder {
             log: Arc::clone(log),
             running: Some((stop, thread)),
         })
     }
 }
 
-impl Drop for EndRecorder {
+impl Drop for DurableEndRecorder {
     fn drop(&mut self) {
         if let Some((stop, thread)) = self.running.take() {
             drop(stop);

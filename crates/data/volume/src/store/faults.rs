@@ -5,14 +5,14 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 /// The faults injected into one store.
 #[derive(Debug, Default)]
-pub struct Faults {
+pub struct InjectedFaults {
     syncs_fail: AtomicBool,
     writes_fail: AtomicBool,
     /// A countdown of a log truncation's steps until an injected failure; 0 if no failure is injected.
     steps_left: AtomicU32,
 }
 
-impl Faults {
+impl InjectedFaults {
     /// Injects a fault: makes the log's fsyncs fail.
     pub fn fail_syncs(&self) {
         self.syncs_fail.store(true, Ordering::SeqCst);

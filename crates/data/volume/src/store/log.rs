@@ -13,13 +13,13 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
-use super::cache::RecordCache;
-use super::codec::{BATCH_HEADER_BYTES, Kind, finish_batch, push_frame};
-use super::durable_end::EndRecorder;
-use super::entry::Position;
+use super::codec::{BATCH_HEADER_BYTES, LogFrameKind, finish_batch, push_frame};
+use super::durable_end::DurableEndRecorder;
+use super::log_entry::StoreLogPosition;
 use super::log_files::{LogFiles, offset};
-use super::options::Options;
-use super::progress::Progress;
+use super::options::SegmentStoreOptions;
+use super::record_cache::RecordCache;
+use super::sync_progress::LogSyncProgress;
 
 /// A log file is preallocated by this many zeros at once, so that an fsync needs no file system metadata update.
 const ZEROS_BYTES: usize = 1 << 20;
@@ -31,7 +31,7 @@ static ZEROS: [u8; 32 << 10] = [0; _];
 const LARGE_BATCH_BYTES: usize = ZEROS_BYTES / 8;
 
 /// The frames queued for the next write.
-pub(super) struct Queue {
+pub(super) struct LogFrameQueue {
     /// The next log batch: space for its header, followed by the queued frames. Empty if nothing is queued.
     buffer: Vec<u8>,
     /// The log position at which the write buffer's first byte will be written.
@@ -39,14 +39,14 @@ pub(super) struct Queue {
     /// The store-local number that the next segment created on this node gets.
     pub(super) next_number: u32,
     stopping: bool,
-    /// The number of [`Gathering`] guards, which delay the writer thread so that appends share one fsync.
+    /// The number of [`AppendBatchGuard`] guards, which delay the writer thread so that appends share one fsync.
     pub(super) gatherings: usize,
 }
 
-impl Queue {
+impl LogFrameQueue {
     /// The log's end position, including queued frames.
-    pub(super) fn end(&self) -> Position {
-        Position(self.base + self.buffer.len() as u64)
+    pub(super) fn end(&self) -> StoreLogPosition {
+        StoreLogPosition(self.base + self.buffer.len() as u64)
     }
 
     pub(super) fn waiting_bytes(&self) -> usize {
@@ -57,7 +57,7 @@ impl Queue {
     pub(super) fn push(
         &mut self,
         number: u32,
-        kind: Kind,
+        kind: LogFrameKind,
         payload: impl FnOnce(&mut Vec<u8>),
     ) -> (u64, u32) {
         if self.buffer.is_empty() {
@@ -72,46 +72,46 @@ impl Queue {
 }
 
 /// The append-only log that all segments of a node share.
-pub(super) struct Log {
-    queue: Mutex<Queue>,
+pub(super) struct StoreLog {
+    queue: Mutex<LogFrameQueue>,
     wakeup: Condvar,
     /// The log file's writer. Lock it before `queue`.
-    writer: Mutex<Writer>,
-    pub(super) progress: Progress,
+    writer: Mutex<LogFileWriter>,
+    pub(super) progress: LogSyncProgress,
     synced: SyncSender<()>,
     pub(super) files: LogFiles,
     pub(super) cache: RecordCache,
-    pub(super) options: Options,
+    pub(super) options: SegmentStoreOptions,
     /// The number of callers that are blocked on the store's background work, such as coalescing. That work is not throttled while
     /// there are any.
     pub(super) hurried: AtomicUsize,
 }
 
 /// The log's writer thread. Dropping this writes the queued frames, and joins the thread.
-pub(super) struct RunningLog {
-    pub(super) log: Arc<Log>,
+pub(super) struct LogWriterThread {
+    pub(super) log: Arc<StoreLog>,
     thread: Option<JoinHandle<()>>,
-    _end: EndRecorder,
+    _end: DurableEndRecorder,
 }
 
 /// The log file, and the position in it, at which the segment store resumes appending after startup.
-pub(super) struct Tail {
+pub(super) struct LogResumePoint {
     pub(super) file: Arc<File>,
     pub(super) start: u64,
     pub(super) end: u64,
     pub(super) next_number: u32,
 }
 
-impl RunningLog {
+impl LogWriterThread {
     pub(super) fn start(
         folder: &Path,
         files: LogFiles,
-        tail: Tail,
-        options: Options,
-    ) -> io::Result<RunningLog> {
+        tail: LogResumePoint,
+        options: SegmentStoreOptions,
+    ) -> io::Result<LogWriterThread> {
         let (synced, syncs) = sync_channel(1);
-        let log = Arc::new(Log {
-            queue: Mutex::new(Queue {
+        let log = Arc::new(StoreLog {
+            queue: Mutex::new(LogFrameQueue {
                 buffer: Vec::new(),
                 base: tail.end,
                 next_number: tail.next_number,
@@ -119,25 +119,25 @@ impl RunningLog {
                 gatherings: 0,
             }),
             wakeup: Condvar::new(),
-            writer: Mutex::new(Writer {
+            writer: Mutex::new(LogFileWriter {
                 batch: Vec::new(),
                 zeroed_to: offset(tail.start, tail.end),
                 file: tail.file,
                 start: tail.start,
             }),
-            progress: Progress::new(tail.end),
+            progress: LogSyncProgress::new(tail.end),
             synced,
             files,
             cache: RecordCache::new(options.record_cache_bytes_max),
             options,
             hurried: AtomicUsize::new(0),
         });
-        let end = EndRecorder::start(folder, &log, syncs)?;
+        let end = DurableEndRecorder::start(folder, &log, syncs)?;
         let written = Arc::clone(&log);
         let thread = std::thread::Builder::new()
             .name(String::from("segment-log"))
             .spawn(move || written.run())?;
-        Ok(RunningLog {
+        Ok(LogWriterThread {
             log,
             thread: Some(thread),
             _end: end,
@@ -145,7 +145,7 @@ impl RunningLog {
     }
 }
 
-impl Drop for RunningLog {
+impl Drop for LogWriterThread {
     fn drop(&mut self) {
         self.log.queue().stopping = true;
         self.log.wakeup.notify_all();
@@ -157,13 +157,13 @@ impl Drop for RunningLog {
     }
 }
 
-impl Log {
-    pub(super) fn queue(&self) -> MutexGuard<'_, Queue> {
+impl StoreLog {
+    pub(super) fn queue(&self) -> MutexGuard<'_, LogFrameQueue> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Wakes the log's writer thread.
-    pub(super) fn ring(&self) {
+    pub(super) fn wake_writer(&self) {
         self.wakeup.notify_one();
     }
 
@@ -173,9 +173,9 @@ impl Log {
         let _ = self.synced.try_send(());
     }
 
-    pub(super) fn gather(&self) -> Gathering<'_> {
+    pub(super) fn gather(&self) -> AppendBatchGuard<'_> {
         self.queue().gatherings += 1;
-        Gathering(self)
+        AppendBatchGuard(self)
     }
 
     fn run(&self) {
@@ -189,7 +189,7 @@ impl Log {
 
     /// Blocks until there is a batch to write. False once the store is closed.
     fn wait_for_batch(&self) -> bool {
-        let is_idle = |queue: &mut Queue| queue.buffer.is_empty() && !queue.stopping;
+        let is_idle = |queue: &mut LogFrameQueue| queue.buffer.is_empty() && !queue.stopping;
         let queue = self.wakeup.wait_while(self.queue(), is_idle);
         !queue
             .unwrap_or_else(PoisonError::into_inner)
@@ -200,9 +200,9 @@ impl Log {
 
 /// A guard that batches appends to the node's log: they do not wake the writer thread until it is dropped. Without it, a commit to
 /// two segments on this node could be split over two batches, and wait for two fsyncs.
-pub(crate) struct Gathering<'a>(&'a Log);
+pub(crate) struct AppendBatchGuard<'a>(&'a StoreLog);
 
-impl Gathering<'_> {
+impl AppendBatchGuard<'_> {
     /// Writes and syncs the queued log frames on the calling thread, unless another thread is writing. Blocks.
     pub(crate) fn write_here(&self) {
         if let Ok(mut writer) = self.0.writer.try_lock() {
@@ -211,19 +211,19 @@ impl Gathering<'_> {
     }
 }
 
-impl Drop for Gathering<'_> {
+impl Drop for AppendBatchGuard<'_> {
     fn drop(&mut self) {
         let mut queue = self.0.queue();
         queue.gatherings -= 1;
         let has_batch = !queue.buffer.is_empty();
         drop(queue);
         if has_batch {
-            self.0.ring();
+            self.0.wake_writer();
         }
     }
 }
 
-struct Writer {
+struct LogFileWriter {
     batch: Vec<u8>,
     file: Arc<File>,
     start: u64,
@@ -231,9 +231,9 @@ struct Writer {
     zeroed_to: u64,
 }
 
-impl Writer {
+impl LogFileWriter {
     /// Writes and syncs all queued log frames as one batch.
-    fn write_waiting(&mut self, log: &Log) {
+    fn write_waiting(&mut self, log: &StoreLog) {
         self.batch.clear();
         let mut queue = log.queue();
         std::mem::swap(&mut queue.buffer, &mut self.batch);
@@ -256,7 +256,7 @@ impl Writer {
         log.cache.shrink(end);
     }
 
-    fn write(&mut self, log: &Log, position: u64, next_number: u32) -> io::Result<()> {
+    fn write(&mut self, log: &StoreLog, position: u64, next_number: u32) -> io::Result<()> {
         let batch = &self.batch;
         log.options.faults.before_write()?;
         if position - self.start >= log.options.log_file_bytes {

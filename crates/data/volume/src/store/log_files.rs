@@ -12,7 +12,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
 
-use super::codec::{FILE_HEADER_BYTES, FILE_VERSION, FileHeader};
+use super::codec::{FILE_HEADER_BYTES, FILE_VERSION, LogFileHeader};
 
 const SUFFIX: &str = ".log";
 const UNFINISHED: &str = ".tmp";
@@ -20,11 +20,11 @@ const UNFINISHED: &str = ".tmp";
 /// A sanity limit on the start position in a log file's name. No real log gets that long.
 const POSITION_MAX: u64 = 1 << 62;
 
-type ByStart = BTreeMap<u64, Arc<File>>;
+type LogFilesByPosition = BTreeMap<u64, Arc<File>>;
 
 pub(super) struct LogFiles {
     folder: PathBuf,
-    files: RwLock<ByStart>,
+    files: RwLock<LogFilesByPosition>,
 }
 
 impl LogFiles {
@@ -49,11 +49,11 @@ impl LogFiles {
         })
     }
 
-    fn read_files(&self) -> RwLockReadGuard<'_, ByStart> {
+    fn read_files(&self) -> RwLockReadGuard<'_, LogFilesByPosition> {
         self.files.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn write_files(&self) -> RwLockWriteGuard<'_, ByStart> {
+    fn write_files(&self) -> RwLockWriteGuard<'_, LogFilesByPosition> {
         self.files.write().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -83,7 +83,7 @@ impl LogFiles {
         next_number: u32,
         batches: &[u8],
     ) -> io::Result<Arc<File>> {
-        let header = FileHeader {
+        let header = LogFileHeader {
             version: FILE_VERSION,
             next_number,
             start,

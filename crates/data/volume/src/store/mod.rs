@@ -8,8 +8,8 @@
 //! ```
 //!
 //! How it is used
-//! - [`SegmentStore::open`] says what was found. [`SegmentStore::append`] adds [`Entry`]s in the order of the calls, for any
-//!   segments together, and returns at once with a [`Position`]; [`SegmentStore::synced`] waits for it. Appended entries are
+//! - [`SegmentStore::open`] says what was found. [`SegmentStore::append`] adds [`StoreLogEntry`]s in the order of the calls, for any
+//!   segments together, and returns at once with a [`StoreLogPosition`]; [`SegmentStore::synced`] waits for it. Appended entries are
 //!   readable at once, before they are on disk.
 //! - [`SegmentStore::read_page`] reads a page at an LSN. [`SegmentStore::records`] and [`SegmentStore::headers`] serve peers.
 //! - [`SegmentStore::list_pages`] says which pages there are.
@@ -27,49 +27,52 @@
 //! Invariants
 //! - After a write or a sync that failed every call fails: nothing is tried again. The process should end and open anew.
 //! - A record is in the log until it is in pages that are on disk. A version of a page stays while somebody may read it.
-//! - A torn end of the log is cut off, since it was never confirmed; any other damage is reported, see [`Damage`]. Damage to
+//! - A torn end of the log is cut off, since it was never confirmed; any other damage is reported, see [`SegmentDamage`]. Damage to
 //!   the last second's batches looks like a torn end.
-//! - Memory: the headers of all records in the log, [`Options::record_cache_bytes_max`] of their contents, and what waits to
+//! - Memory: the headers of all records in the log, [`SegmentStoreOptions::record_cache_bytes_max`] of their contents, and what waits to
 //!   be written, up to [`QUEUE_BYTES_MAX`].
 
 mod append;
-mod cache;
 mod coalesce;
 mod codec;
 mod copy;
+mod cow_layers;
 mod durable_end;
-mod entry;
 mod error;
 mod faults;
-mod fork;
-mod kept;
-mod layers;
-mod list;
+mod list_pages;
 mod log;
+mod log_entry;
+mod log_file_parser;
 mod log_files;
 mod open;
 mod options;
-mod pace;
 mod page_store;
-mod progress;
 mod read;
+mod readable_lsns;
+mod record_cache;
 mod replay;
 mod scrub_log;
 mod segment;
+mod segment_clone;
 mod segment_store;
+mod sync_progress;
+mod throttle;
 mod truncate;
-mod walk;
 
 #[cfg(test)]
 mod tests;
 
 pub(crate) use codec::{get_record, put_record};
-pub use copy::{PagesPart, Scrubbed};
-pub use entry::{Damage, Entry, Extent, Following, FoundSegment, Position, Usage};
+pub use copy::{PageCopyBatch, ScrubBatchResult};
 pub use error::StoreError;
-pub use faults::Faults;
-pub use kept::Keep;
-pub use options::{Options, QUEUE_BYTES_MAX};
-pub use pace::Hurry;
+pub use faults::InjectedFaults;
+pub use log_entry::{
+    RecordsAfterLsn, SegmentAtStartup, SegmentDamage, SegmentLsnBounds, SegmentUsage,
+    StoreLogEntry, StoreLogPosition,
+};
+pub use options::{QUEUE_BYTES_MAX, SegmentStoreOptions};
+pub use readable_lsns::LsnsToRetain;
 pub use scrub_log::scrub_log;
 pub use segment_store::SegmentStore;
+pub use throttle::ThrottleBypassGuard;

@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, RwLock};
 
-use quorate_cipher::EncryptionMark;
+use quorate_cipher::EncryptionMarkerFile;
 
 use super::codec::{BATCH_HEADER_BYTES, finish_batch};
+use super::cow_layers::CowLayerStack;
 use super::durable_end::read_durable_end;
-use super::entry::FoundSegment;
 use super::error::StoreError;
-use super::layers::Layers;
-use super::log::{RunningLog, Tail};
+use super::log::{LogResumePoint, LogWriterThread};
+use super::log_entry::SegmentAtStartup;
+use super::log_file_parser::{LogFilePart, frames, walk};
 use super::log_files::LogFiles;
-use super::options::Options;
-use super::page_store::{Meta, PageStore};
-use super::replay::{Building, Replayed, Restarts, header_of, replay};
-use super::segment::Segment;
-use super::segment_store::{Inner, Registry, SegmentStore};
-use super::walk::{Part, frames, walk};
+use super::options::SegmentStoreOptions;
+use super::page_store::{PageStore, SegmentMetadata};
+use super::replay::{LogReplayResult, ReplayStartPositions, SegmentReplayState, header_of, replay};
+use super::segment::StoredSegment;
+use super::segment_store::{SegmentStore, SegmentStoreInner, SegmentsById};
 
 impl SegmentStore {
     /// Opens or creates the store in `folder`, and returns it with the segments found there. Blocks on disk I/O: the log is read
@@ -26,12 +26,12 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the folder cannot be read or written, is open elsewhere, or has a format that this build does not read. Corruption is
-    /// not an error, see [`FoundSegment::damage`].
+    /// not an error, see [`SegmentAtStartup::damage`].
     pub fn open(
         folder: &Path,
-        options: Options,
-    ) -> Result<(SegmentStore, Vec<FoundSegment>), StoreError> {
-        let mark = EncryptionMark::open(folder, &options.cipher)?;
+        options: SegmentStoreOptions,
+    ) -> Result<(SegmentStore, Vec<SegmentAtStartup>), StoreError> {
+        let mark = EncryptionMarkerFile::open(folder, &options.cipher)?;
         // Open the page store first: its lock also keeps other processes away from the log.
         let pages = PageStore::open(folder, &options)?;
         let files = LogFiles::open(&folder.join("log"))?;
@@ -43,9 +43,9 @@ impl SegmentStore {
             (tail.file, tail.start) = (files.create(tail.end, tail.next_number, &[])?, tail.end);
         }
         let joined = join(&pages, replayed, damaged)?;
-        let running = RunningLog::start(folder, files, tail, options)?;
+        let running = LogWriterThread::start(folder, files, tail, options)?;
         let store = SegmentStore {
-            inner: Arc::new(Inner {
+            inner: Arc::new(SegmentStoreInner {
                 mark,
                 opened_at,
                 running,
@@ -80,9 +80,9 @@ impl SegmentStore {
 pub(super) fn read_log(
     files: &LogFiles,
     durable_end: u64,
-) -> Result<(Tail, Replayed, bool), StoreError> {
+) -> Result<(LogResumePoint, LogReplayResult, bool), StoreError> {
     let mut tail = seal_tail(files, durable_end)?;
-    let mut replayed = replay(files, tail.end, &Restarts::new())?;
+    let mut replayed = replay(files, tail.end, &ReplayStartPositions::new())?;
     let damaged = replayed.damaged;
     if !replayed.restarts.is_empty() {
         replayed = replay(files, tail.end, &replayed.restarts)?;
@@ -93,10 +93,10 @@ pub(super) fn read_log(
 
 /// Starts a new log file with a copy of the intact part of the log's last batch. That batch may never have been synced: after a
 /// failed fsync, the page cache still serves it.
-fn seal_tail(files: &LogFiles, durable_end: u64) -> Result<Tail, StoreError> {
+fn seal_tail(files: &LogFiles, durable_end: u64) -> Result<LogResumePoint, StoreError> {
     let Some(newest) = files.starts().last().copied() else {
         let file = files.create(0, 1, &[])?;
-        return Ok(Tail {
+        return Ok(LogResumePoint {
             file,
             start: 0,
             end: 0,
@@ -109,7 +109,7 @@ fn seal_tail(files: &LogFiles, durable_end: u64) -> Result<Tail, StoreError> {
     let mut start = newest;
     let mut batch = Vec::new();
     for part in walk(&contents, newest, None) {
-        let Part::Batch { position, body } = part else {
+        let LogFilePart::Batch { position, body } = part else {
             continue;
         };
         let mut intact = 0;
@@ -149,7 +149,7 @@ fn seal_tail(files: &LogFiles, durable_end: u64) -> Result<Tail, StoreError> {
         batch.clear();
     }
     let file = files.create(start, next_number, &batch)?;
-    Ok(Tail {
+    Ok(LogResumePoint {
         file,
         start,
         end: start + batch.len() as u64,
@@ -159,16 +159,20 @@ fn seal_tail(files: &LogFiles, durable_end: u64) -> Result<Tail, StoreError> {
 
 /// The segments' state, recovered at startup from the log and the page store.
 #[derive(Default)]
-struct Joined {
-    registry: Registry,
-    found: Vec<FoundSegment>,
+struct RecoveredSegments {
+    registry: SegmentsById,
+    found: Vec<SegmentAtStartup>,
     /// The numbers of the segments whose stored pages are unusable.
     pages_lost: Vec<u32>,
 }
 
 /// Rebuilds the segments' state from the log and the page store.
-fn join(pages: &PageStore, mut replayed: Replayed, damaged: bool) -> Result<Joined, StoreError> {
-    let mut joined = Joined::default();
+fn join(
+    pages: &PageStore,
+    mut replayed: LogReplayResult,
+    damaged: bool,
+) -> Result<RecoveredSegments, StoreError> {
+    let mut joined = RecoveredSegments::default();
     let mut metas = BTreeMap::new();
     for (number, meta) in pages.metas()? {
         let lost = damaged && meta.is_some();
@@ -179,7 +183,7 @@ fn join(pages: &PageStore, mut replayed: Replayed, damaged: bool) -> Result<Join
         }
         metas.insert(number, meta);
         replayed.segments.entry(number).or_insert_with(|| {
-            let mut building = Building::default();
+            let mut building = SegmentReplayState::default();
             building.note(true, true);
             building
         });
@@ -193,7 +197,7 @@ fn join(pages: &PageStore, mut replayed: Replayed, damaged: bool) -> Result<Join
         if meta == Some(None) {
             joined.pages_lost.push(number);
         }
-        let layers = layers.unwrap_or_else(|| Layers::own(number));
+        let layers = layers.unwrap_or_else(|| CowLayerStack::own(number));
         if let Some((segment, counter)) = assemble(number, building, meta, layers) {
             joined.registry.insert(segment.id.clone(), segment);
             joined.found.push(counter);
@@ -210,10 +214,10 @@ fn join(pages: &PageStore, mut replayed: Replayed, damaged: bool) -> Result<Join
 /// Builds a segment and its startup report. The inner option of `meta` is none if its metadata is damaged.
 fn assemble(
     number: u32,
-    mut building: Building,
-    meta: Option<Option<Meta>>,
-    layers: Layers,
-) -> Option<(Arc<Segment>, FoundSegment)> {
+    mut building: SegmentReplayState,
+    meta: Option<Option<SegmentMetadata>>,
+    layers: CowLayerStack,
+) -> Option<(Arc<StoredSegment>, SegmentAtStartup)> {
     if meta == Some(None) {
         // The segment's metadata is damaged, so it is unknown which pages should exist.
         building.index.clear();
@@ -236,7 +240,7 @@ fn assemble(
     }
     // Note the damage in memory. `heal` writes it to the log later.
     index.damage = damage.map(|damage| (damage, index.damage.map_or(0, |(_, at)| at)));
-    let segment = Segment::new(id, number, page_bytes, index, layers, stored_bytes);
+    let segment = StoredSegment::new(id, number, page_bytes, index, layers, stored_bytes);
     let counter = segment.as_found();
     Some((Arc::new(segment), counter))
 }

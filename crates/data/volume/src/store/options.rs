@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use quorate_cipher::Cipher;
 
-use super::faults::Faults;
+use super::faults::InjectedFaults;
 
 /// Maximum bytes queued for the log's writer thread. Further appends fail with `Overloaded`.
 pub const QUEUE_BYTES_MAX: usize = 256 << 20;
 
 /// The segment store's settings: size limits, cipher and injected faults.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct SegmentStoreOptions {
     /// Encrypts records and pages.
     pub cipher: Cipher,
     /// The size above which a log file is closed to further batches.
@@ -26,12 +26,12 @@ pub struct Options {
     /// The size of the page index's block cache, in bytes.
     pub page_cache_bytes: u64,
     /// The injected faults.
-    pub faults: Arc<Faults>,
+    pub faults: Arc<InjectedFaults>,
 }
 
-impl Default for Options {
-    fn default() -> Options {
-        Options {
+impl Default for SegmentStoreOptions {
+    fn default() -> SegmentStoreOptions {
+        SegmentStoreOptions {
             cipher: Cipher::ephemeral(),
             log_file_bytes: 64 << 20,
             log_bytes_kept: 256 << 20,

@@ -4,14 +4,14 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use crate::protocol::{Lsn, PageId, Record, RecordHeader, SegmentId};
+use crate::protocol::{Lsn, PageId, RecordHeader, RedoRecord, SegmentId};
 
 use super::codec::{get_encrypted_record, open_frame};
-use super::entry::{Extent, Following, Usage};
+use super::cow_layers::is_unmoved;
 use super::error::StoreError;
-use super::layers::is_unmoved;
-use super::page_store::{Version, with_zeros};
-use super::segment::{Segment, Slot};
+use super::log_entry::{RecordsAfterLsn, SegmentLsnBounds, SegmentUsage};
+use super::page_store::{PageVersion, with_zeros};
+use super::segment::{RecordIndexEntry, StoredSegment};
 use super::segment_store::SegmentStore;
 
 /// Maximum attempts at a read. It is retried if its data was moved concurrently.
@@ -36,7 +36,7 @@ impl SegmentStore {
     /// One attempt to read a page. None if its data was moved concurrently.
     fn try_read(
         &self,
-        segment: &Segment,
+        segment: &StoredSegment,
         page: PageId,
         at: Lsn,
     ) -> Result<Option<Bytes>, StoreError> {
@@ -78,7 +78,7 @@ impl SegmentStore {
     }
 
     /// Reads about `bytes_max` bytes of the records above `after`, in LSN order, and at least one if any exists. Uncoalesced
-    /// records are always available, and coalesced ones until their log files are removed ([`super::Options::log_bytes_kept`]).
+    /// records are always available, and coalesced ones until their log files are removed ([`super::SegmentStoreOptions::log_bytes_kept`]).
     /// Blocks on disks.
     ///
     /// # Errors
@@ -88,14 +88,14 @@ impl SegmentStore {
         segment: &SegmentId,
         after: Lsn,
         bytes_max: usize,
-    ) -> Result<Following, StoreError> {
+    ) -> Result<RecordsAfterLsn, StoreError> {
         let segment = self.segment(segment)?;
         self.attempt(|| {
-            let slots: Vec<Slot> = {
+            let slots: Vec<RecordIndexEntry> = {
                 let index = segment.index();
                 if after < index.gone_to {
                     let above = index.gone_to;
-                    return Ok(Some(Following::Gone { above }));
+                    return Ok(Some(RecordsAfterLsn::Gone { above }));
                 }
                 let mut left = bytes_max;
                 let mut first = true;
@@ -114,7 +114,7 @@ impl SegmentStore {
                     None => return Ok(None),
                 }
             }
-            Ok(Some(Following::Records(records)))
+            Ok(Some(RecordsAfterLsn::Records(records)))
         })
     }
 
@@ -136,10 +136,10 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.
-    pub fn extent(&self, segment: &SegmentId) -> Result<Extent, StoreError> {
+    pub fn extent(&self, segment: &SegmentId) -> Result<SegmentLsnBounds, StoreError> {
         let segment = self.segment(segment)?;
         let index = segment.index();
-        Ok(Extent {
+        Ok(SegmentLsnBounds {
             oldest: index.oldest(),
             records_above: index.gone_to,
             coalesced_to: index.coalesced_to,
@@ -151,11 +151,11 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.
-    pub fn usage(&self, segment: &SegmentId) -> Result<Usage, StoreError> {
+    pub fn usage(&self, segment: &SegmentId) -> Result<SegmentUsage, StoreError> {
         let segment = self.segment(segment)?;
         let page_bytes = segment.stored_bytes.load(Ordering::Relaxed);
         let index = segment.index();
-        Ok(Usage {
+        Ok(SegmentUsage {
             waiting_bytes: index.waiting_bytes,
             kept_bytes: index.kept_bytes,
             page_bytes,
@@ -165,8 +165,8 @@ impl SegmentStore {
     /// Reads a stored page version's bytes.
     pub(super) fn content(
         &self,
-        segment: &Segment,
-        version: &Version,
+        segment: &StoredSegment,
+        version: &PageVersion,
     ) -> Result<Bytes, StoreError> {
         self.log()
             .progress
@@ -176,9 +176,9 @@ impl SegmentStore {
     /// Reads the log record that an index entry points to; none when its log file was removed meanwhile.
     pub(super) fn record_of(
         &self,
-        segment: &Segment,
-        slot: &Slot,
-    ) -> Result<Option<Record>, StoreError> {
+        segment: &StoredSegment,
+        slot: &RecordIndexEntry,
+    ) -> Result<Option<RedoRecord>, StoreError> {
         if let Some(record) = &slot.record {
             return Ok(Some(record.clone()));
         }
@@ -213,7 +213,7 @@ impl SegmentStore {
 }
 
 /// Checks that the segment has not been dropped, and still has the page versions for the LSN `at`.
-pub(super) fn check_age(segment: &Segment, at: Lsn) -> Result<(), StoreError> {
+pub(super) fn check_age(segment: &StoredSegment, at: Lsn) -> Result<(), StoreError> {
     let index = segment.index();
     if index.dropped {
         return Err(StoreError::UnknownSegment(segment.id.clone()));

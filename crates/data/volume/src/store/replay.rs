@@ -10,22 +10,22 @@ use bytes::{Buf, Bytes};
 use crate::protocol::SegmentId;
 
 use super::codec::{
-    FILE_VERSION, FileHeader, Frame, Kind, get_create, get_damage, get_discard, get_place,
+    FILE_VERSION, LogFileHeader, LogFrame, LogFrameKind, get_create, get_damage, get_discard,
+    get_place,
 };
-use super::entry::Damage;
 use super::error::StoreError;
+use super::log_entry::SegmentDamage;
+use super::log_file_parser::{LogFilePart, frames, walk};
 use super::log_files::LogFiles;
-use super::segment::{Index, Slot};
-use super::walk::{Part, frames, walk};
+use super::segment::{RecordIndex, RecordIndexEntry};
 
 /// For each segment number, the position in the store's log from which startup replays that segment's entries.
-pub(super) type Restarts = HashMap<u32, u64>;
+pub(super) type ReplayStartPositions = HashMap<u32, u64>;
 
-/// The result of replaying the log.
 #[derive(Default)]
-pub(super) struct Replayed {
-    pub(super) segments: BTreeMap<u32, Building>,
-    pub(super) restarts: Restarts,
+pub(super) struct LogReplayResult {
+    pub(super) segments: BTreeMap<u32, SegmentReplayState>,
+    pub(super) restarts: ReplayStartPositions,
     pub(super) next_number: u32,
     /// Whether log replay found any corruption.
     pub(super) damaged: bool,
@@ -35,18 +35,18 @@ pub(super) struct Replayed {
 
 /// One segment's state during log replay.
 #[derive(Default)]
-pub(super) struct Building {
+pub(super) struct SegmentReplayState {
     /// The segment's id and page size; none until log replay has read a frame that contains them.
     pub(super) identity: Option<(SegmentId, u32)>,
-    pub(super) index: Index,
+    pub(super) index: RecordIndex,
     /// The corruption that the current log replay found in this segment's frames.
-    pub(super) found: Option<Damage>,
+    pub(super) found: Option<SegmentDamage>,
 }
 
-impl Building {
+impl SegmentReplayState {
     pub(super) fn note(&mut self, discards_lost: bool, state_lost: bool) {
         let intact_to = self.index.last();
-        let found = self.found.get_or_insert(Damage {
+        let found = self.found.get_or_insert(SegmentDamage {
             intact_to,
             discards_lost: false,
             state_lost: false,
@@ -56,10 +56,10 @@ impl Building {
     }
 
     /// The segment's total damage: that found in this replay, merged with that recorded in the log earlier.
-    pub(super) fn damage(&self) -> Option<Damage> {
+    pub(super) fn damage(&self) -> Option<SegmentDamage> {
         let reported = self.index.damage.map(|(damage, _)| damage);
         match (reported, self.found) {
-            (Some(reported), Some(found)) => Some(Damage {
+            (Some(reported), Some(found)) => Some(SegmentDamage {
                 intact_to: reported.intact_to.min(found.intact_to),
                 discards_lost: reported.discards_lost || found.discards_lost,
                 state_lost: reported.state_lost || found.state_lost,
@@ -73,9 +73,9 @@ impl Building {
 pub(super) fn replay(
     files: &LogFiles,
     end: u64,
-    restarts: &Restarts,
-) -> Result<Replayed, StoreError> {
-    let mut replayed = Replayed::default();
+    restarts: &ReplayStartPositions,
+) -> Result<LogReplayResult, StoreError> {
+    let mut replayed = LogReplayResult::default();
     let starts = files.starts();
     for (i, start) in starts.iter().enumerate() {
         let contents = files.contents(*start)?;
@@ -88,8 +88,8 @@ pub(super) fn replay(
         let end = starts.get(i + 1).copied().unwrap_or(end);
         for part in walk(&contents, *start, Some(end)) {
             match part {
-                Part::Hole { position } => replayed.hole(position, restarts),
-                Part::Batch { position, body } => replayed.batch(position, body, restarts),
+                LogFilePart::Hole { position } => replayed.hole(position, restarts),
+                LogFilePart::Batch { position, body } => replayed.batch(position, body, restarts),
             }
         }
     }
@@ -97,8 +97,8 @@ pub(super) fn replay(
 }
 
 /// The header of a file; none when it is damaged.
-pub(super) fn header_of(contents: &Bytes, start: u64) -> Result<Option<FileHeader>, StoreError> {
-    match FileHeader::decode(contents) {
+pub(super) fn header_of(contents: &Bytes, start: u64) -> Result<Option<LogFileHeader>, StoreError> {
+    match LogFileHeader::decode(contents) {
         Some(header) if !(1..=FILE_VERSION).contains(&header.version) => Err(StoreError::Version {
             what: "a log file",
             version: header.version,
@@ -107,8 +107,8 @@ pub(super) fn header_of(contents: &Bytes, start: u64) -> Result<Option<FileHeade
     }
 }
 
-impl Replayed {
-    fn hole(&mut self, position: u64, restarts: &Restarts) {
+impl LogReplayResult {
+    fn hole(&mut self, position: u64, restarts: &ReplayStartPositions) {
         self.damaged = true;
         self.hole = Some(position);
         for (number, building) in &mut self.segments {
@@ -118,7 +118,7 @@ impl Replayed {
         }
     }
 
-    fn batch(&mut self, position: u64, body: Bytes, restarts: &Restarts) {
+    fn batch(&mut self, position: u64, body: Bytes, restarts: &ReplayStartPositions) {
         for (at, frame) in frames(position, body) {
             let Some(frame) = frame else {
                 self.hole(at, restarts);
@@ -132,10 +132,10 @@ impl Replayed {
         }
     }
 
-    fn frame(&mut self, at: u64, frame: Frame, from: u64) {
+    fn frame(&mut self, at: u64, frame: LogFrame, from: u64) {
         let hole = self.hole.is_some_and(|hole| hole >= from);
         let building = self.segments.entry(frame.number).or_insert_with(|| {
-            let mut building = Building::default();
+            let mut building = SegmentReplayState::default();
             if hole {
                 // This segment's earlier frames may have been in an unreadable part of the log, so mark it as damaged.
                 building.note(true, true);
@@ -147,37 +147,46 @@ impl Replayed {
             None => None,
         };
         match understood {
-            Some(Taken::Restart(from)) => {
+            Some(FrameReplayOutcome::Restart(from)) => {
                 self.restarts.insert(frame.number, from);
             }
-            Some(Taken::Dropped) => {
+            Some(FrameReplayOutcome::Dropped) => {
                 self.segments.remove(&frame.number);
             }
-            Some(Taken::Kept) => {}
+            Some(FrameReplayOutcome::Kept) => {}
             None => {
                 self.damaged = true;
-                building.note(frame.kind != Kind::Record, frame.kind != Kind::Record);
+                building.note(
+                    frame.kind != LogFrameKind::Record,
+                    frame.kind != LogFrameKind::Record,
+                );
             }
         }
     }
 }
 
-enum Taken {
+enum FrameReplayOutcome {
     Kept,
     Dropped,
     Restart(u64),
 }
 
-impl Building {
+impl SegmentReplayState {
     /// Replays one log frame into the segment's state. None if its payload cannot be parsed.
-    fn take(&mut self, at: u64, kind: Kind, len: usize, mut payload: Bytes) -> Option<Taken> {
+    fn take(
+        &mut self,
+        at: u64,
+        kind: LogFrameKind,
+        len: usize,
+        mut payload: Bytes,
+    ) -> Option<FrameReplayOutcome> {
         let index = &mut self.index;
         match kind {
-            Kind::Create => {
+            LogFrameKind::Create => {
                 self.identity = Some(get_create(payload)?);
                 index.create_at = at;
             }
-            Kind::State => {
+            LogFrameKind::State => {
                 // Copy the bytes: a slice would keep the whole file's buffer in memory.
                 index.state = Some(Bytes::copy_from_slice(&payload));
                 index.state_at = at;
@@ -186,10 +195,10 @@ impl Building {
                     found.state_lost = false;
                 }
             }
-            Kind::Record => {
+            LogFrameKind::Record => {
                 let (header, page) = get_place(&mut payload)?;
                 if self.found.is_none() {
-                    index.insert(Slot {
+                    index.insert(RecordIndexEntry {
                         header,
                         page,
                         position: at,
@@ -198,14 +207,16 @@ impl Building {
                     });
                 }
             }
-            Kind::Discard => {
+            LogFrameKind::Discard => {
                 let (above, below_epoch) = get_discard(payload)?;
                 index.discard(above, below_epoch);
             }
-            Kind::Damage => index.damage = Some((get_damage(payload)?, at)),
-            Kind::Drop => return Some(Taken::Dropped),
-            Kind::Restart => return Some(Taken::Restart(payload.try_get_u64_le().ok()?)),
+            LogFrameKind::Damage => index.damage = Some((get_damage(payload)?, at)),
+            LogFrameKind::Drop => return Some(FrameReplayOutcome::Dropped),
+            LogFrameKind::Restart => {
+                return Some(FrameReplayOutcome::Restart(payload.try_get_u64_le().ok()?));
+            }
         }
-        Some(Taken::Kept)
+        Some(FrameReplayOutcome::Kept)
     }
 }

@@ -6,8 +6,8 @@ use std::path::Path;
 use bytes::Bytes;
 
 use super::durable_end::read_durable_end;
+use super::log_file_parser::{LogFilePart, frames, walk};
 use super::log_files::start_of;
-use super::walk::{Part, frames, walk};
 
 /// Names the first damage in the synced part of the log in a store's folder. Blocks.
 ///
@@ -31,10 +31,12 @@ pub fn scrub_log(store: &Path) -> io::Result<Option<String>> {
         let bad = walk(&contents, *start, Some(end))
             .into_iter()
             .find_map(|part| match part {
-                Part::Hole { position } => Some(position),
-                Part::Batch { position, body } => frames(position, body).find_map(|(at, frame)| {
-                    frame.is_none_or(|it| it.payload.is_none()).then_some(at)
-                }),
+                LogFilePart::Hole { position } => Some(position),
+                LogFilePart::Batch { position, body } => {
+                    frames(position, body).find_map(|(at, frame)| {
+                        frame.is_none_or(|it| it.payload.is_none()).then_some(at)
+                    })
+                }
             });
         if let Some(position) = bad {
             return Ok(Some(format!(

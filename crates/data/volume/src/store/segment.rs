@@ -17,38 +17,38 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
-use crate::protocol::{Lsn, PageId, Record, RecordHeader, SegmentId, VolumeEpoch};
+use crate::protocol::{Lsn, PageId, RecordHeader, RedoRecord, SegmentId, VolumeEpoch};
 
-use super::entry::{Damage, FoundSegment};
+use super::cow_layers::CowLayerStack;
 use super::error::StoreError;
-use super::kept::Kept;
-use super::layers::Layers;
+use super::log_entry::{SegmentAtStartup, SegmentDamage};
+use super::readable_lsns::ReadableLsns;
 
 /// The "oldest readable LSN" of a segment without pages. It is above every real LSN, so all reads fail.
 pub(super) const UNREADABLE: Lsn = Lsn(u64::MAX);
 
 /// The in-memory state of one volume segment in this node's store.
-pub(super) struct Segment {
+pub(super) struct StoredSegment {
     pub(super) id: SegmentId,
     pub(super) number: u32,
     pub(super) page_bytes: u32,
-    index: Mutex<Index>,
+    index: Mutex<RecordIndex>,
     pages: Mutex<()>,
-    layers: Mutex<Arc<Layers>>,
+    layers: Mutex<Arc<CowLayerStack>>,
     /// Bytes of the segment's stored pages. Updated only under the `pages` lock.
     pub(super) stored_bytes: AtomicU64,
 }
 
-impl Segment {
+impl StoredSegment {
     pub(super) fn new(
         id: SegmentId,
         number: u32,
         page_bytes: u32,
-        index: Index,
-        layers: Layers,
+        index: RecordIndex,
+        layers: CowLayerStack,
         stored_bytes: u64,
-    ) -> Segment {
-        Segment {
+    ) -> StoredSegment {
+        StoredSegment {
             id,
             number,
             page_bytes,
@@ -60,10 +60,10 @@ impl Segment {
     }
 
     /// The segment's state, in the form reported at startup.
-    pub(super) fn as_found(&self) -> FoundSegment {
+    pub(super) fn as_found(&self) -> SegmentAtStartup {
         let index = self.index();
         let coalesced_to = index.coalesced_to;
-        FoundSegment {
+        SegmentAtStartup {
             segment: self.id.clone(),
             page_bytes: self.page_bytes,
             state: index.state.clone(),
@@ -75,7 +75,7 @@ impl Segment {
     }
 
     /// Locks the segment's in-memory index of log records. Hold it briefly, and never across disk I/O.
-    pub(super) fn index(&self) -> MutexGuard<'_, Index> {
+    pub(super) fn index(&self) -> MutexGuard<'_, RecordIndex> {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -85,12 +85,12 @@ impl Segment {
     }
 
     /// The copy-on-write layers that hold the segment's pages. They do not change while its page write lock is held.
-    pub(super) fn layers(&self) -> Arc<Layers> {
+    pub(super) fn layers(&self) -> Arc<CowLayerStack> {
         let layers = self.layers.lock();
         Arc::clone(&layers.unwrap_or_else(PoisonError::into_inner))
     }
 
-    pub(super) fn set_layers(&self, layers: Layers) {
+    pub(super) fn set_layers(&self, layers: CowLayerStack) {
         let mut held = self.layers.lock().unwrap_or_else(PoisonError::into_inner);
         *held = Arc::new(layers);
     }
@@ -103,7 +103,7 @@ impl Segment {
 
 /// An index entry for one log record: its location in the log, and its cached content.
 #[derive(Debug, Clone)]
-pub(super) struct Slot {
+pub(super) struct RecordIndexEntry {
     pub(super) header: RecordHeader,
     pub(super) page: PageId,
     /// The position of the record's frame in the log.
@@ -111,12 +111,12 @@ pub(super) struct Slot {
     /// Bytes of the frame.
     pub(super) len: u32,
     /// The record, while it is in memory.
-    pub(super) record: Option<Record>,
+    pub(super) record: Option<RedoRecord>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Index {
-    records: BTreeMap<Lsn, Slot>,
+pub(super) struct RecordIndex {
+    records: BTreeMap<Lsn, RecordIndexEntry>,
     /// For each page, the LSNs of its records above `coalesced_to`, ascending.
     by_page: HashMap<PageId, Vec<Lsn>>,
     pub(super) state: Option<Bytes>,
@@ -124,15 +124,15 @@ pub(super) struct Index {
     /// protocol state and its damage.
     pub(super) create_at: u64,
     pub(super) state_at: u64,
-    pub(super) damage: Option<(Damage, u64)>,
+    pub(super) damage: Option<(SegmentDamage, u64)>,
     pub(super) coalesced_to: Lsn,
     /// The target LSN of the coalescing in progress. Records up to it must not be discarded.
     pub(super) coalescing_to: Lsn,
     /// The LSNs as of which the segment's pages can still be read.
-    kept: Kept,
+    kept: ReadableLsns,
     /// The value of `kept` when old page versions were last garbage-collected. The next collection skips the LSN ranges that have
     /// not changed since.
-    pub(super) swept: Kept,
+    pub(super) swept: ReadableLsns,
     /// Maps each LSN that a reader has pinned to the segment's last record at or below it. A reader pins an LSN of the whole
     /// volume, but reads this protection group as of that record.
     tails: BTreeMap<Lsn, Lsn>,
@@ -144,9 +144,9 @@ pub(super) struct Index {
     pub(super) dropped: bool,
 }
 
-impl Index {
+impl RecordIndex {
     /// Adds a log record to the index, replacing any with the same LSN. False if that LSN is already applied to pages.
-    pub(super) fn insert(&mut self, slot: Slot) -> bool {
+    pub(super) fn insert(&mut self, slot: RecordIndexEntry) -> bool {
         let lsn = slot.header.lsn;
         let page = slot.page;
         if lsn <= self.coalesced_to {
@@ -270,7 +270,7 @@ impl Index {
         self.coalesced_to = Lsn(0);
         self.coalescing_to = Lsn(0);
         self.gone_to = Lsn(0);
-        self.kept = Kept::default();
+        self.kept = ReadableLsns::default();
     }
 
     /// Sets the LSN up to which the segment's log is coalesced into pages, and the oldest LSN as of which its pages can be read.
@@ -280,7 +280,7 @@ impl Index {
         self.kept.begin_at(oldest);
     }
 
-    pub(super) fn kept(&self) -> Kept {
+    pub(super) fn kept(&self) -> ReadableLsns {
         self.kept.clone()
     }
 
@@ -327,12 +327,12 @@ impl Index {
     }
 
     /// The records above `after`, by LSN.
-    pub(super) fn above(&self, after: Lsn) -> impl Iterator<Item = &Slot> {
+    pub(super) fn above(&self, after: Lsn) -> impl Iterator<Item = &RecordIndexEntry> {
         self.records.range(after.next()..).map(|(_, slot)| slot)
     }
 
     /// A page's log records up to `at` that are not yet applied to the stored page.
-    pub(super) fn of_page(&self, page: PageId, at: Lsn) -> Vec<Slot> {
+    pub(super) fn of_page(&self, page: PageId, at: Lsn) -> Vec<RecordIndexEntry> {
         let of_page = self.by_page.get(&page).map_or(&[][..], Vec::as_slice);
         let wanted = of_page.iter().take_while(|lsn| **lsn <= at);
         wanted.map(|lsn| self.records[lsn].clone()).collect()
@@ -346,7 +346,7 @@ impl Index {
         changed.map(|(page, _)| *page).collect()
     }
 
-    pub(super) fn slot(&self, lsn: Lsn) -> Option<&Slot> {
+    pub(super) fn slot(&self, lsn: Lsn) -> Option<&RecordIndexEntry> {
         self.records.get(&lsn)
     }
 
@@ -364,7 +364,7 @@ impl Index {
     }
 
     /// Updates a record's position after it was rewritten to the end of the log.
-    pub(super) fn move_to(&mut self, record: Record, position: u64, len: u32) {
+    pub(super) fn move_to(&mut self, record: RedoRecord, position: u64, len: u32) {
         if let Some(slot) = self.records.get_mut(&record.header.lsn) {
             // Adjust the byte counts: a record from an unencrypted log file grows when it is rewritten encrypted.
             let bytes = if record.header.lsn <= self.coalesced_to {
@@ -379,7 +379,7 @@ impl Index {
     }
 
     /// Evicts a record's content from the memory cache. It stays readable from the log.
-    pub(super) fn let_go(&mut self, lsn: Lsn, position: u64) {
+    pub(super) fn evict_content(&mut self, lsn: Lsn, position: u64) {
         if let Some(slot) = self
             .records
             .get_mut(&lsn)

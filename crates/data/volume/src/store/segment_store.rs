@@ -3,35 +3,35 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
-use quorate_cipher::EncryptionMark;
+use quorate_cipher::EncryptionMarkerFile;
 
 use crate::protocol::SegmentId;
 
-use super::entry::{FoundSegment, Position};
 use super::error::StoreError;
-use super::log::{Log, RunningLog};
+use super::log::{LogWriterThread, StoreLog};
+use super::log_entry::{SegmentAtStartup, StoreLogPosition};
 use super::page_store::PageStore;
-use super::segment::Segment;
+use super::segment::StoredSegment;
 
-pub(super) type Registry = BTreeMap<SegmentId, Arc<Segment>>;
+pub(super) type SegmentsById = BTreeMap<SegmentId, Arc<StoredSegment>>;
 
 /// The store of one node's segments. It is cheap to clone. Dropping the last clone writes the queued entries, and stops the log's
 /// writer.
 #[derive(Clone)]
 pub struct SegmentStore {
-    pub(super) inner: Arc<Inner>,
+    pub(super) inner: Arc<SegmentStoreInner>,
 }
 
-pub(super) struct Inner {
-    pub(super) mark: EncryptionMark,
+pub(super) struct SegmentStoreInner {
+    pub(super) mark: EncryptionMarkerFile,
     /// The log's end position when the store was opened. All records after it are encrypted.
     pub(super) opened_at: u64,
-    pub(super) running: RunningLog,
+    pub(super) running: LogWriterThread,
     pub(super) pages: PageStore,
     /// The store's segments. It changes only under the log queue's lock, so its changes have the same order as the log.
-    pub(super) registry: RwLock<Registry>,
+    pub(super) registry: RwLock<SegmentsById>,
     /// Deleted segments that may still have rows in the page store.
-    pub(super) dropped: Mutex<Vec<Arc<Segment>>>,
+    pub(super) dropped: Mutex<Vec<Arc<StoredSegment>>>,
     /// Held while copy-on-write layers change.
     pub(super) layering: Mutex<()>,
     /// A lock that is held while the segment store truncates its log.
@@ -47,11 +47,11 @@ impl std::fmt::Debug for SegmentStore {
 }
 
 impl SegmentStore {
-    pub(super) fn log(&self) -> &Log {
+    pub(super) fn log(&self) -> &StoreLog {
         &self.inner.running.log
     }
 
-    pub(super) fn segment(&self, id: &SegmentId) -> Result<Arc<Segment>, StoreError> {
+    pub(super) fn segment(&self, id: &SegmentId) -> Result<Arc<StoredSegment>, StoreError> {
         self.log().progress.check()?;
         let registry = self.inner.registry.read();
         let registry = registry.unwrap_or_else(PoisonError::into_inner);
@@ -59,13 +59,13 @@ impl SegmentStore {
         found.ok_or_else(|| StoreError::UnknownSegment(id.clone()))
     }
 
-    pub(super) fn all_segments(&self) -> Vec<Arc<Segment>> {
+    pub(super) fn all_segments(&self) -> Vec<Arc<StoredSegment>> {
         let registry = self.inner.registry.read();
         let registry = registry.unwrap_or_else(PoisonError::into_inner);
         registry.values().cloned().collect()
     }
 
-    pub(super) fn dropped(&self) -> MutexGuard<'_, Vec<Arc<Segment>>> {
+    pub(super) fn dropped(&self) -> MutexGuard<'_, Vec<Arc<StoredSegment>>> {
         let dropped = self.inner.dropped.lock();
         dropped.unwrap_or_else(PoisonError::into_inner)
     }
@@ -90,7 +90,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the segment is unknown or the store has stopped.
-    pub fn found(&self, id: &SegmentId) -> Result<FoundSegment, StoreError> {
+    pub fn found(&self, id: &SegmentId) -> Result<SegmentAtStartup, StoreError> {
         Ok(self.segment(id)?.as_found())
     }
 
@@ -98,7 +98,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the store has stopped.
-    pub async fn synced(&self, position: Position) -> Result<(), StoreError> {
+    pub async fn synced(&self, position: StoreLogPosition) -> Result<(), StoreError> {
         self.log().progress.wait(position).await
     }
 
@@ -106,7 +106,7 @@ impl SegmentStore {
     ///
     /// # Errors
     /// When the store has stopped.
-    pub fn synced_blocking(&self, position: Position) -> Result<(), StoreError> {
+    pub fn synced_blocking(&self, position: StoreLogPosition) -> Result<(), StoreError> {
         self.log().progress.wait_blocking(position)
     }
 

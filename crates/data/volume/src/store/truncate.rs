@@ -6,13 +6,13 @@
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError};
 
-use crate::protocol::{Lsn, Record};
+use crate::protocol::{Lsn, RedoRecord};
 
-use super::codec::{Kind, put_create, put_damage, put_encrypted_record};
-use super::entry::Position;
+use super::codec::{LogFrameKind, put_create, put_damage, put_encrypted_record};
 use super::error::StoreError;
-use super::log::Queue;
-use super::segment::{Segment, Slot};
+use super::log::LogFrameQueue;
+use super::log_entry::StoreLogPosition;
+use super::segment::{RecordIndexEntry, StoredSegment};
 use super::segment_store::SegmentStore;
 
 /// Maximum bytes of live frames that log truncation rewrites in one batch.
@@ -28,10 +28,10 @@ const FILES_MAX: usize = 64;
 const SEGMENT_BYTES: u64 = 128;
 
 /// The LSN up to which each segment's pages are durable, by segment number.
-type Persisted = HashMap<u32, Lsn>;
+type DurablePageLsns = HashMap<u32, Lsn>;
 
 impl SegmentStore {
-    /// Removes the oldest log files while the log exceeds both [`super::Options::log_bytes_kept`] and three times its live data, or
+    /// Removes the oldest log files while the log exceeds both [`super::SegmentStoreOptions::log_bytes_kept`] and three times its live data, or
     /// has too many small files. Their uncoalesced records and state entries are first rewritten to the log's end. Also frees the
     /// space of segments that were dropped. [`SegmentStore::coalesce`] calls it; a node whose segments only take states calls it by
     /// itself now and then. Blocks on disks.
@@ -51,7 +51,7 @@ impl SegmentStore {
             let [start, end, ..] = self.log().files.starts()[..] else {
                 return Ok(());
             };
-            self.carry_all(end, &persisted)?;
+            self.rewrite_live_frames(end, &persisted)?;
             let position = self.log().queue().end();
             self.remove_file(start, end, position)?;
         }
@@ -84,7 +84,7 @@ impl SegmentStore {
     }
 
     /// Syncs the page store, and returns the LSN up to which each segment's pages are durable.
-    fn persist(&self) -> Result<Persisted, StoreError> {
+    fn persist(&self) -> Result<DurablePageLsns, StoreError> {
         let coalesced = self.all_segments().into_iter();
         let coalesced = coalesced.map(|segment| (segment.number, segment.index().coalesced_to));
         let coalesced = coalesced.collect();
@@ -95,7 +95,7 @@ impl SegmentStore {
     }
 
     /// Rewrites all live frames before `end` to the end of the log, so that the old files can be deleted.
-    fn carry_all(&self, end: u64, persisted: &Persisted) -> Result<(), StoreError> {
+    fn rewrite_live_frames(&self, end: u64, persisted: &DurablePageLsns) -> Result<(), StoreError> {
         for segment in self.all_segments() {
             let coalesced_to = persisted.get(&segment.number).copied();
             self.step()?;
@@ -105,7 +105,7 @@ impl SegmentStore {
         Ok(())
     }
 
-    fn carry_identity(&self, segment: &Segment, end: u64) {
+    fn carry_identity(&self, segment: &StoredSegment, end: u64) {
         let log = self.log();
         let mut queue = log.queue();
         let mut index = segment.index();
@@ -114,27 +114,27 @@ impl SegmentStore {
         }
         if index.create_at < end {
             let push = |out: &mut Vec<u8>| put_create(out, &segment.id, segment.page_bytes);
-            index.create_at = queue.push(segment.number, Kind::Create, push).0;
+            index.create_at = queue.push(segment.number, LogFrameKind::Create, push).0;
         }
         let state = index.state.clone().filter(|_| index.state_at < end);
         if let Some(state) = &state {
             let push = |out: &mut Vec<u8>| out.extend_from_slice(state);
-            index.state_at = queue.push(segment.number, Kind::State, push).0;
+            index.state_at = queue.push(segment.number, LogFrameKind::State, push).0;
         }
         // On replay, a protocol state entry clears the segment's recorded damage. So rewrite the damage entry after it.
         if let Some((damage, at)) = index.damage
             && (at < end || state.is_some())
         {
             let push = |out: &mut Vec<u8>| put_damage(out, &damage);
-            let at = queue.push(segment.number, Kind::Damage, push).0;
+            let at = queue.push(segment.number, LogFrameKind::Damage, push).0;
             index.damage = Some((damage, at));
         }
-        log.ring();
+        log.wake_writer();
     }
 
     fn carry_records(
         &self,
-        segment: &Arc<Segment>,
+        segment: &Arc<StoredSegment>,
         end: u64,
         coalesced_to: Lsn,
     ) -> Result<(), StoreError> {
@@ -156,13 +156,19 @@ impl SegmentStore {
             }
             let position = queue.end();
             drop(queue);
-            self.log().ring();
+            self.log().wake_writer();
             // Wait for each batch to be synced, which bounds the memory of the rewrite.
             self.synced_blocking(position)?;
         }
     }
 
-    fn carry_record(&self, queue: &mut Queue, segment: &Arc<Segment>, slot: &Slot, record: Record) {
+    fn carry_record(
+        &self,
+        queue: &mut LogFrameQueue,
+        segment: &Arc<StoredSegment>,
+        slot: &RecordIndexEntry,
+        record: RedoRecord,
+    ) {
         let lsn = slot.header.lsn;
         let mut index = segment.index();
         if index.slot(lsn).map(|slot| slot.position) != Some(slot.position) {
@@ -170,7 +176,7 @@ impl SegmentStore {
         }
         let push =
             |out: &mut Vec<u8>| put_encrypted_record(out, &record, &self.log().options.cipher);
-        let (position, len) = queue.push(segment.number, Kind::Record, push);
+        let (position, len) = queue.push(segment.number, LogFrameKind::Record, push);
         let payload = record.change.payload_bytes();
         index.move_to(record, position, len);
         drop(index);
@@ -178,7 +184,12 @@ impl SegmentStore {
         cache.hold(Arc::downgrade(segment), lsn, position, payload);
     }
 
-    fn remove_file(&self, start: u64, end: u64, carried: Position) -> Result<(), StoreError> {
+    fn remove_file(
+        &self,
+        start: u64,
+        end: u64,
+        carried: StoreLogPosition,
+    ) -> Result<(), StoreError> {
         self.step()?;
         self.synced_blocking(carried)?;
         self.step()?;
@@ -205,16 +216,16 @@ impl SegmentStore {
         let _one = truncating.unwrap_or_else(PoisonError::into_inner);
         let persisted = self.persist()?;
         let begin = self.log().queue().end().0;
-        self.carry_all(begin, &persisted)?;
+        self.rewrite_live_frames(begin, &persisted)?;
         let mut queue = self.log().queue();
         for segment in self.all_segments() {
-            queue.push(segment.number, Kind::Restart, |out| {
+            queue.push(segment.number, LogFrameKind::Restart, |out| {
                 out.extend_from_slice(&begin.to_le_bytes());
             });
         }
         let position = queue.end();
         drop(queue);
-        self.log().ring();
+        self.log().wake_writer();
         self.synced_blocking(position)?;
         self.remove_files_before(begin, position)
     }
@@ -255,13 +266,17 @@ impl SegmentStore {
         self.inner.pages.check_space(2 * self.log_bytes())?;
         self.persist()?;
         // Rewrite coalesced records too: the archiver and peers may not have read them yet.
-        self.carry_all(self.inner.opened_at, &Persisted::new())?;
+        self.rewrite_live_frames(self.inner.opened_at, &DurablePageLsns::new())?;
         let position = self.log().queue().end();
         self.remove_files_before(self.inner.opened_at, position)?;
         Ok(self.inner.mark.complete()?)
     }
 
-    fn remove_files_before(&self, begin: u64, position: Position) -> Result<(), StoreError> {
+    fn remove_files_before(
+        &self,
+        begin: u64,
+        position: StoreLogPosition,
+    ) -> Result<(), StoreError> {
         loop {
             match self.log().files.starts()[..] {
                 [start, end, ..] if end <= begin => self.remove_file(start, end, position)?,
@@ -272,7 +287,7 @@ impl SegmentStore {
 }
 
 /// A batch of the records above the LSN `after` whose log position is before `end`.
-fn chunk_before(segment: &Segment, after: Lsn, end: u64) -> Vec<Slot> {
+fn chunk_before(segment: &StoredSegment, after: Lsn, end: u64) -> Vec<RecordIndexEntry> {
     let index = segment.index();
     let mut bytes = 0;
     let before = index.above(after).filter(|slot| slot.position < end);

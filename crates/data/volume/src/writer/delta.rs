@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::protocol::{Change, Span, without_zeros};
+use crate::protocol::{ChangedByteRange, PageChange, without_zeros};
 
 /// The granularity of the comparison of two pages, in bytes.
 const WORD: usize = 8;
@@ -12,7 +12,7 @@ const BLOCK: usize = 16 * WORD;
 const JOINED_WORDS: usize = 2;
 
 /// The change from `before` to `after`, both whole pages; none when they are the same.
-pub(super) fn between(before: &[u8], after: &Bytes) -> Option<Change> {
+pub(super) fn between(before: &[u8], after: &Bytes) -> Option<PageChange> {
     assert_eq!(before.len(), after.len(), "pages are of one size");
     assert!(after.len().is_multiple_of(WORD), "pages are whole words");
     let mut spans: Vec<(usize, usize)> = Vec::new();
@@ -32,18 +32,18 @@ pub(super) fn between(before: &[u8], after: &Bytes) -> Option<Change> {
     if spans.is_empty() {
         return None;
     }
-    let spans: Vec<Span> = spans
+    let spans: Vec<ChangedByteRange> = spans
         .into_iter()
         .map(|(from, end)| {
             let from = from * WORD;
             let end = (end * WORD).min(after.len());
-            Span {
+            ChangedByteRange {
                 offset: u32::try_from(from).expect("pages are small"),
                 bytes: after.slice(from..end),
             }
         })
         .collect();
-    let delta = Change::Spans(spans);
+    let delta = PageChange::Spans(spans);
     let image = image(after);
     Some(if image.payload_bytes() <= delta.payload_bytes() {
         image
@@ -53,12 +53,12 @@ pub(super) fn between(before: &[u8], after: &Bytes) -> Option<Change> {
 }
 
 /// Builds a full page image for a log record, without trailing zeros.
-pub(super) fn image(page: &Bytes) -> Change {
+pub(super) fn image(page: &Bytes) -> PageChange {
     let end = without_zeros(page).len();
     if end == 0 {
-        Change::Discard
+        PageChange::Discard
     } else {
-        Change::Image(page.slice(..end))
+        PageChange::Image(page.slice(..end))
     }
 }
 

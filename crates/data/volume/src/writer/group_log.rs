@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use crate::protocol::{Lsn, Record};
+use crate::protocol::{Lsn, RedoRecord};
 
 /// Maximum bytes of log records that the writer buffers for lagging copies.
 const RETAINED_BYTES_MAX: usize = 32 << 20;
@@ -14,16 +14,16 @@ const RECORD_OVERHEAD_BYTES: usize = 64;
 
 #[derive(Default)]
 pub(super) struct GroupLog {
-    records: VecDeque<Record>,
+    records: VecDeque<RedoRecord>,
     bytes: usize,
 }
 
-fn cost(record: &Record) -> usize {
+fn cost(record: &RedoRecord) -> usize {
     record.change.payload_bytes() + RECORD_OVERHEAD_BYTES
 }
 
 impl GroupLog {
-    pub(super) fn push(&mut self, record: Record) {
+    pub(super) fn push(&mut self, record: RedoRecord) {
         self.bytes += cost(&record);
         self.records.push_back(record);
     }
@@ -41,7 +41,7 @@ impl GroupLog {
     }
 
     /// The buffered records after the LSN `sent`, in order, up to about `bytes_max` bytes.
-    pub(super) fn after(&self, sent: Lsn, bytes_max: usize) -> Vec<Record> {
+    pub(super) fn after(&self, sent: Lsn, bytes_max: usize) -> Vec<RedoRecord> {
         let from = self.records.partition_point(|r| r.header.lsn <= sent);
         let mut bytes = 0;
         let mut taken = Vec::new();
@@ -74,10 +74,10 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::protocol::{Change, PageId, RecordHeader, VolumeEpoch};
+    use crate::protocol::{PageChange, PageId, RecordHeader, VolumeEpoch};
 
-    fn record(lsn: u64, bytes: usize) -> Record {
-        Record {
+    fn record(lsn: u64, bytes: usize) -> RedoRecord {
+        RedoRecord {
             header: RecordHeader {
                 lsn: Lsn(lsn),
                 previous: Lsn(lsn - 1),
@@ -85,7 +85,7 @@ mod tests {
                 consistency_point: true,
             },
             page: PageId(0),
-            change: Change::Image(Bytes::from(vec![1; bytes])),
+            change: PageChange::Image(Bytes::from(vec![1; bytes])),
         }
     }
 

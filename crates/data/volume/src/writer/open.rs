@@ -1,4 +1,4 @@
-//! Takes a volume over for a new writer: runs the recovery protocol (`Opening`) against its segments.
+//! Takes a volume over for a new writer: runs the recovery protocol (`VolumeRecovery`) against its segments.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,16 +7,18 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
 use quorate_base::NodeId;
-use quorate_region::transport::{CallError, Caller};
+use quorate_region::transport::{RpcClient, RpcError};
 
-use crate::calls::{
-    ADOPT, AdoptBy, IS_UNVERIFIED, Reached, SEAL, SealAnswer, SealOf, SegmentError,
-};
-use crate::layout::{Layout, Place};
+use crate::hedged_reads::HedgedPageReader;
+use crate::layout::{SegmentLocation, VolumeLayout};
 use crate::protocol::{
-    GroupIndex, Lsn, Opening, Refusal, Sealed, SegmentId, VolumeEpoch, VolumeId, Wanted,
+    GroupIndex, Lsn, RecoveryRequest, SegmentId, SegmentLogReport, SegmentRejection, VolumeEpoch,
+    VolumeId, VolumeRecovery,
 };
-use crate::reading::Reading;
+use crate::segment_rpc::{
+    ADOPT, AdoptTruncationsRequest, AppendAck, IS_UNVERIFIED, SEAL, SealRequest, SealResponse,
+    SegmentError,
+};
 use crate::writer::volume::Volume;
 
 /// Longest wait for one segment's answer.
@@ -50,15 +52,15 @@ pub enum OpenError {
     Changed,
 }
 
-enum Answer {
-    Sealed(Sealed),
-    Unverified(Option<Sealed>),
+enum RecoveryResponse {
+    Sealed(SegmentLogReport),
+    Unverified(Option<SegmentLogReport>),
     Adopted(Lsn),
-    Refused(Refusal),
+    Refused(SegmentRejection),
     None(String),
 }
 
-type SealReply = (GroupIndex, u32, bool, Answer);
+type SegmentRecoveryReply = (GroupIndex, u32, bool, RecoveryResponse);
 
 impl Volume {
     /// Takes the volume over. It waits for as long as a write quorum of some group does not answer; `report` receives progress
@@ -67,15 +69,15 @@ impl Volume {
     /// # Errors
     /// When another writer was given a higher epoch, or segments were replaced meanwhile.
     pub async fn open(
-        caller: Arc<Caller>,
-        layout: Layout,
+        caller: Arc<RpcClient>,
+        layout: VolumeLayout,
         options: &OpenOptions,
         mut report: impl FnMut(String),
     ) -> Result<Volume, OpenError> {
         let memberships = layout.memberships();
-        let mut opening = Opening::begin(options.epoch, layout.sizes(), memberships);
+        let mut opening = VolumeRecovery::begin(options.epoch, layout.sizes(), memberships);
         let mut under_way: BTreeSet<(GroupIndex, u32, bool)> = BTreeSet::new();
-        let mut calls: JoinSet<SealReply> = JoinSet::new();
+        let mut calls: JoinSet<SegmentRecoveryReply> = JoinSet::new();
         let mut has_quorum_since = None;
         let writer = loop {
             if opening.awaits_stragglers()
@@ -88,7 +90,7 @@ impl Volume {
             }
             report(opening.progress());
             for (group, copy, wanted) in opening.wanted() {
-                let adopts = matches!(wanted, Wanted::Adopt(_));
+                let adopts = matches!(wanted, RecoveryRequest::Adopt(_));
                 let Some(place) = layout.place(group, copy) else {
                     continue;
                 };
@@ -107,20 +109,26 @@ impl Volume {
                     answer.expect("a call neither panics nor is ended");
                 under_way.remove(&(group, copy, adopts));
                 match answer {
-                    Answer::Sealed(sealed) => opening.sealed(group, copy, sealed),
-                    Answer::Unverified(sealed) => opening.unverified(group, copy, sealed),
-                    Answer::Adopted(scl) => opening.adopted(group, copy, scl),
-                    Answer::Refused(Refusal::Epoch(epoch)) => return Err(OpenError::Fenced(epoch)),
-                    Answer::Refused(Refusal::Membership(_)) => return Err(OpenError::Changed),
-                    Answer::Refused(e) => {
+                    RecoveryResponse::Sealed(sealed) => opening.sealed(group, copy, sealed),
+                    RecoveryResponse::Unverified(sealed) => opening.unverified(group, copy, sealed),
+                    RecoveryResponse::Adopted(scl) => opening.adopted(group, copy, scl),
+                    RecoveryResponse::Refused(SegmentRejection::Epoch(epoch)) => {
+                        return Err(OpenError::Fenced(epoch));
+                    }
+                    RecoveryResponse::Refused(SegmentRejection::Membership(_)) => {
+                        return Err(OpenError::Changed);
+                    }
+                    RecoveryResponse::Refused(e) => {
                         tracing::debug!(%group, copy, error = %e, "not opened yet")
                     }
-                    Answer::None(e) => tracing::debug!(%group, copy, error = e, "not opened yet"),
+                    RecoveryResponse::None(e) => {
+                        tracing::debug!(%group, copy, error = e, "not opened yet")
+                    }
                 }
             }
         };
         let pages = options.cache_bytes / layout.page_bytes as usize;
-        let reading = Reading::new(caller.clone(), layout, options.own.clone());
+        let reading = HedgedPageReader::new(caller.clone(), layout, options.own.clone());
         Ok(Volume::start(writer, caller, reading, pages))
     }
 }
@@ -134,35 +142,43 @@ fn segment(volume: &VolumeId, group: GroupIndex, copy: u32) -> SegmentId {
 }
 
 /// Sends one request to a segment. A fruitless attempt returns after a backoff, because it will be retried.
-async fn ask(caller: Arc<Caller>, segment: SegmentId, place: Place, wanted: Wanted) -> SealReply {
+async fn ask(
+    caller: Arc<RpcClient>,
+    segment: SegmentId,
+    place: SegmentLocation,
+    wanted: RecoveryRequest,
+) -> SegmentRecoveryReply {
     let group = segment.group;
     let copy = segment.copy;
-    let Place { node, address } = &place;
+    let SegmentLocation { node, address } = &place;
     match wanted {
-        Wanted::Seal(epochs) => {
-            let question = SealOf { segment, epochs };
+        RecoveryRequest::Seal(epochs) => {
+            let question = SealRequest { segment, epochs };
             let answer = seal(&caller, &place, &question)
                 .await
-                .unwrap_or_else(|e| Answer::None(e.to_string()));
-            if !matches!(answer, Answer::Sealed(_) | Answer::Unverified(Some(_))) {
+                .unwrap_or_else(|e| RecoveryResponse::None(e.to_string()));
+            if !matches!(
+                answer,
+                RecoveryResponse::Sealed(_) | RecoveryResponse::Unverified(Some(_))
+            ) {
                 tokio::time::sleep(ASK_AGAIN).await;
             }
             (group, copy, false, answer)
         }
-        Wanted::Adopt(adopt) => {
+        RecoveryRequest::Adopt(adopt) => {
             let tail = adopt.tail;
-            let question = AdoptBy { segment, adopt };
+            let question = AdoptTruncationsRequest { segment, adopt };
             let answer = caller
                 .call(node, *address, ADOPT, &question, CALL_TIMEOUT)
                 .await;
             let answer = match answer {
-                Ok(Reached::Ok(scl)) => Answer::Adopted(scl),
-                Ok(Reached::Err(e)) => refusal(e),
-                Err(e) => Answer::None(e.to_string()),
+                Ok(AppendAck::Ok(scl)) => RecoveryResponse::Adopted(scl),
+                Ok(AppendAck::Err(e)) => refusal(e),
+                Err(e) => RecoveryResponse::None(e.to_string()),
             };
             match &answer {
-                Answer::Adopted(scl) if *scl >= tail => {}
-                Answer::Adopted(_) => tokio::time::sleep(POLL_AGAIN).await,
+                RecoveryResponse::Adopted(scl) if *scl >= tail => {}
+                RecoveryResponse::Adopted(_) => tokio::time::sleep(POLL_AGAIN).await,
                 _ => tokio::time::sleep(ASK_AGAIN).await,
             }
             (group, copy, true, answer)
@@ -170,8 +186,12 @@ async fn ask(caller: Arc<Caller>, segment: SegmentId, place: Place, wanted: Want
     }
 }
 
-async fn seal(caller: &Caller, place: &Place, question: &SealOf) -> Result<Answer, CallError> {
-    let Place { node, address } = place;
+async fn seal(
+    caller: &RpcClient,
+    place: &SegmentLocation,
+    question: &SealRequest,
+) -> Result<RecoveryResponse, RpcError> {
+    let SegmentLocation { node, address } = place;
     let (sealed, is_unverified) = tokio::join!(
         caller.call(node, *address, SEAL, question, CALL_TIMEOUT),
         caller.call(
@@ -183,21 +203,21 @@ async fn seal(caller: &Caller, place: &Place, question: &SealOf) -> Result<Answe
         ),
     );
     Ok(match sealed? {
-        SealAnswer::Ok(sealed) => match is_unverified {
-            Ok(false) | Err(CallError::Refused { .. }) => Answer::Sealed(sealed),
-            Ok(true) | Err(_) => Answer::Unverified(Some(sealed)),
+        SealResponse::Ok(sealed) => match is_unverified {
+            Ok(false) | Err(RpcError::Refused { .. }) => RecoveryResponse::Sealed(sealed),
+            Ok(true) | Err(_) => RecoveryResponse::Unverified(Some(sealed)),
         },
-        SealAnswer::Err(SegmentError::Refused(refusal)) => Answer::Refused(refusal),
-        SealAnswer::Err(error) => {
+        SealResponse::Err(SegmentError::Refused(refusal)) => RecoveryResponse::Refused(refusal),
+        SealResponse::Err(error) => {
             tracing::debug!(segment = %question.segment, %error, "a segment cannot be sealed");
-            Answer::Unverified(None)
+            RecoveryResponse::Unverified(None)
         }
     })
 }
 
-fn refusal(e: SegmentError) -> Answer {
+fn refusal(e: SegmentError) -> RecoveryResponse {
     match e {
-        SegmentError::Refused(refusal) => Answer::Refused(refusal),
-        other => Answer::None(other.to_string()),
+        SegmentError::Refused(refusal) => RecoveryResponse::Refused(refusal),
+        other => RecoveryResponse::None(other.to_string()),
     }
 }

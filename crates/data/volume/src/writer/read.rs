@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::cache::PageCache;
-use crate::pages::PagesError;
+use crate::hedged_reads::{PAGES_MAX, ReadPoint};
+use crate::page_cache::PageCache;
+use crate::pages::PageIoError;
 use crate::protocol::{GroupIndex, PageId};
-use crate::reading::{PAGES_MAX, ReadPoint};
 use crate::writer::volume::Volume;
 
 impl Volume {
     /// Reads the latest content of pages, including writes that are not yet durable.
-    pub(super) fn read_pages(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
+    pub(super) fn read_pages(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PageIoError> {
         let sizes = self.shared.reading.sizes();
         let memory =
             |with_cache: &mut dyn FnMut(&mut PageCache)| with_cache(&mut self.shared.lock().cache);
@@ -51,7 +51,7 @@ impl Volume {
         group: GroupIndex,
         wanted: &[PageId],
         ahead: &[PageId],
-    ) -> Result<Vec<Bytes>, PagesError> {
+    ) -> Result<Vec<Bytes>, PageIoError> {
         if !self.shared.lock().core.has_group(group) {
             let zeros = Bytes::from(vec![0; self.shared.reading.page_bytes()]);
             return Ok(vec![zeros; wanted.len()]);

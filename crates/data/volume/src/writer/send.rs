@@ -11,15 +11,19 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 
-use quorate_region::transport::CallError;
+use quorate_region::transport::RpcError;
 
-use crate::calls::{ADOPT, APPEND, AdoptBy, AppendTo, Reached, SegmentError};
-use crate::layout::Place;
-use crate::pages::PagesError;
-use crate::protocol::{Adopt, Append, GroupIndex, Lsn, Refusal, SegmentId, VolumeId};
-use crate::writer::lanes::LaneSlot;
-use crate::writer::outgoing::Sender;
-use crate::writer::volume::Shared;
+use crate::layout::SegmentLocation;
+use crate::pages::PageIoError;
+use crate::protocol::{
+    AdoptTruncations, AppendMessage, GroupIndex, Lsn, SegmentId, SegmentRejection, VolumeId,
+};
+use crate::segment_rpc::{
+    ADOPT, APPEND, AdoptTruncationsRequest, AppendAck, AppendRequest, SegmentError,
+};
+use crate::writer::fast_path::FastPathConnection;
+use crate::writer::outgoing_records::RecordSenderHandle;
+use crate::writer::volume::SharedWriterState;
 
 /// Maximum append RPCs in flight to one node for one group.
 const CALLS_MAX: usize = 6;
@@ -35,17 +39,16 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// The backoff after a failed attempt to send log records to a node.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The result of one append RPC.
-type Answer = Result<Vec<Reached>, CallError>;
+type AppendRpcResult = Result<Vec<AppendAck>, RpcError>;
 
 /// An append's reply, and each copy's known position when the append was sent.
-type Called = (Answer, Vec<Lsn>);
+type CompletedAppend = (AppendRpcResult, Vec<Lsn>);
 
-struct Task {
-    shared: Arc<Shared>,
+struct RecordSenderTask {
+    shared: Arc<SharedWriterState>,
     volume: VolumeId,
     group: GroupIndex,
-    place: Place,
+    place: SegmentLocation,
     copies: Vec<u32>,
     wakeup: Arc<Notify>,
     /// The durable LSN (VDL) announced in the last RPC, and its time. None after a failure.
@@ -53,7 +56,7 @@ struct Task {
 }
 
 /// Keeps one task that sends log records for each protection group and node. Stops a task if its node's set of copies has changed.
-pub(super) fn arrange(shared: &Arc<Shared>) {
+pub(super) fn arrange(shared: &Arc<SharedWriterState>) {
     let layout = shared.reading.layout();
     let mut inner = shared.lock();
     for (group, places) in &layout.groups {
@@ -69,7 +72,7 @@ pub(super) fn arrange(shared: &Arc<Shared>) {
         for (place, copies) in wanted {
             senders.entry(place.clone()).or_insert_with(|| {
                 let wakeup = Arc::new(Notify::new());
-                let task = Task {
+                let task = RecordSenderTask {
                     shared: shared.clone(),
                     volume: layout.volume.clone(),
                     group: *group,
@@ -79,13 +82,13 @@ pub(super) fn arrange(shared: &Arc<Shared>) {
                     announced: None,
                 };
                 let task = tokio::spawn(task.run()).abort_handle();
-                Sender {
+                RecordSenderHandle {
                     copies,
                     wakeup,
                     task,
                     due: Lsn(0),
                     sent: Lsn(0),
-                    lane: LaneSlot::default(),
+                    lane: FastPathConnection::default(),
                     latency: Duration::ZERO,
                 }
             });
@@ -93,9 +96,9 @@ pub(super) fn arrange(shared: &Arc<Shared>) {
     }
 }
 
-impl Task {
+impl RecordSenderTask {
     async fn run(mut self) {
-        let mut calls: JoinSet<Called> = JoinSet::new();
+        let mut calls: JoinSet<CompletedAppend> = JoinSet::new();
         let mut opening = JoinSet::new();
         let mut beat = tokio::time::interval(HEARTBEAT);
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -109,7 +112,7 @@ impl Task {
             tokio::select! {
                 Some(answer) = calls.join_next(), if !calls.is_empty() => {
                     let answer = answer.expect("a call neither panics nor is ended");
-                    if !self.heard(answer, calls.is_empty()).await {
+                    if !self.on_append_response(answer, calls.is_empty()).await {
                         calls = JoinSet::new();
                         self.announced = None;
                         self.rewind();
@@ -132,7 +135,7 @@ impl Task {
 
     /// Makes the next append RPC resend from the position that this node's copies have confirmed.
     fn rewind(&self) {
-        let stand = self.stand();
+        let stand = self.lowest_scl();
         if let Some(sender) = self.shared.lock().sender(self.group, &self.place) {
             sender.sent = stand;
         }
@@ -164,7 +167,7 @@ impl Task {
     }
 
     /// The lowest end of a gapless log (SCL) among this node's copies.
-    fn stand(&self) -> Lsn {
+    fn lowest_scl(&self) -> Lsn {
         let inner = self.shared.lock();
         let reached = self
             .copies
@@ -183,11 +186,11 @@ impl Task {
             .map_or(Lsn(0), |sender| sender.sent);
         self.announced
             .is_some_and(|(vdl, at)| vdl == complete.vdl && at.elapsed() < IDLE_HEARTBEAT)
-            && self.stand() >= complete.tail.max(sent)
+            && self.lowest_scl() >= complete.tail.max(sent)
     }
 
     /// Builds the next append RPC for this node. With `even_empty`, builds one even without records, as a heartbeat.
-    fn next(&mut self, even_empty: bool) -> Option<AppendTo> {
+    fn next(&mut self, even_empty: bool) -> Option<AppendRequest> {
         let inner = &mut *self.shared.lock();
         let log = inner.logs.get(&self.group);
         let sender = inner.senders.get_mut(&self.group)?.get_mut(&self.place)?;
@@ -201,11 +204,11 @@ impl Task {
         if let Some(last) = records.last() {
             sender.sent = last.header.lsn;
         }
-        Some(AppendTo {
+        Some(AppendRequest {
             volume: self.volume.clone(),
             group: self.group,
             copies: self.copies.clone(),
-            append: Append {
+            append: AppendMessage {
                 epochs: inner.core.epochs(self.group)?,
                 complete: inner.core.complete(self.group),
                 records,
@@ -213,7 +216,7 @@ impl Task {
         })
     }
 
-    fn send(&mut self, calls: &mut JoinSet<Called>, append: AppendTo) {
+    fn send(&mut self, calls: &mut JoinSet<CompletedAppend>, append: AppendRequest) {
         self.announced = Some((append.append.complete.vdl, Instant::now()));
         let shared = self.shared.clone();
         let place = self.place.clone();
@@ -226,7 +229,7 @@ impl Task {
                     .caller
                     .call(&place.node, place.address, APPEND, &append, CALL_TIMEOUT);
             let begun = Instant::now();
-            let answer: Answer = call.await;
+            let answer: AppendRpcResult = call.await;
             if answer.is_ok() && payload > 0 {
                 shared
                     .lock()
@@ -242,7 +245,7 @@ impl Task {
 
     /// Processes a node's response to an append RPC. `alone` says that no other RPC was in flight. Returns false if sending must
     /// restart from the acknowledged position.
-    async fn heard(&self, (answer, before): Called, alone: bool) -> bool {
+    async fn on_append_response(&self, (answer, before): CompletedAppend, alone: bool) -> bool {
         let answers = match answer {
             Ok(answers) if answers.len() == self.copies.len() => answers,
             Ok(_) => return false,
@@ -257,10 +260,10 @@ impl Task {
                 // Replies can arrive out of order. A copy has lost records only if it reports an LSN below the one known before the
                 // RPC was sent.
                 Ok(scl) => self.reached(*copy, scl, alone && scl < before),
-                Err(SegmentError::Refused(Refusal::Epoch(_))) => {
-                    self.shared.end(PagesError::Fenced);
+                Err(SegmentError::Refused(SegmentRejection::Epoch(_))) => {
+                    self.shared.end(PageIoError::Fenced);
                 }
-                Err(SegmentError::Refused(Refusal::NotAdopted)) => {
+                Err(SegmentError::Refused(SegmentRejection::NotAdopted)) => {
                     is_intact = false;
                     self.have_adopted(*copy).await;
                 }
@@ -280,7 +283,7 @@ impl Task {
         }
         if inner.reached(self.group, copy, scl) {
             drop(inner);
-            self.shared.ring();
+            self.shared.wake_waiters();
         }
     }
 
@@ -290,7 +293,7 @@ impl Task {
             let Some(epochs) = inner.core.epochs(self.group) else {
                 return;
             };
-            Adopt {
+            AdoptTruncations {
                 epochs,
                 history: inner.core.history().clone(),
                 tail: inner.core.complete(self.group).tail,
@@ -301,18 +304,18 @@ impl Task {
             group: self.group,
             copy,
         };
-        let question = AdoptBy { segment, adopt };
-        let Place { node, address } = &self.place;
+        let question = AdoptTruncationsRequest { segment, adopt };
+        let SegmentLocation { node, address } = &self.place;
         let call = self
             .shared
             .caller
             .call(node, *address, ADOPT, &question, CALL_TIMEOUT);
         match call.await {
-            Ok(Reached::Ok(scl)) => self.reached(copy, scl, false),
-            Ok(Reached::Err(SegmentError::Refused(Refusal::Epoch(_)))) => {
-                self.shared.end(PagesError::Fenced);
+            Ok(AppendAck::Ok(scl)) => self.reached(copy, scl, false),
+            Ok(AppendAck::Err(SegmentError::Refused(SegmentRejection::Epoch(_)))) => {
+                self.shared.end(PageIoError::Fenced);
             }
-            Ok(Reached::Err(e)) => tracing::debug!(copy, error = %e, "a history was not adopted"),
+            Ok(AppendAck::Err(e)) => tracing::debug!(copy, error = %e, "a history was not adopted"),
             Err(e) => tracing::debug!(copy, error = %e, "a history was not adopted"),
         }
     }

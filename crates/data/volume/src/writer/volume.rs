@@ -18,14 +18,14 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
-use quorate_region::transport::Caller;
+use quorate_region::transport::RpcClient;
 
-use crate::ahead::ReadAhead;
-use crate::layout::Layout;
-use crate::pages::{Content, PageWrite, Pages, PagesError, Point};
-use crate::protocol::{GroupIndex, Lsn, Membership, PageId, Writer};
-use crate::reading::Reading;
-use crate::writer::outgoing::Outgoing;
+use crate::hedged_reads::HedgedPageReader;
+use crate::layout::VolumeLayout;
+use crate::pages::{ConsistencyPointFlag, PageDevice, PageIoError, PageWrite, PageWriteContent};
+use crate::protocol::{GroupIndex, GroupMembership, Lsn, PageId, WriterStateMachine};
+use crate::read_ahead::ReadAhead;
+use crate::writer::outgoing_records::OutgoingRecords;
 use crate::writer::send;
 
 /// Maximum delay before pending log records are sent to all nodes.
@@ -42,12 +42,12 @@ const WARN_AFTER: Duration = Duration::from_secs(5);
 const GROW_AT_PERCENT: u64 = 75;
 
 /// The state that a writer's volume handle shares with its background tasks.
-pub(super) struct Shared {
-    inner: Mutex<Outgoing>,
+pub(super) struct SharedWriterState {
+    inner: Mutex<OutgoingRecords>,
     /// Notified when the durable LSN advances, buffer space is freed, protection groups are added, or the volume fails.
     changed: Condvar,
-    pub(super) caller: Arc<Caller>,
-    pub(super) reading: Reading,
+    pub(super) caller: Arc<RpcClient>,
+    pub(super) reading: HedgedPageReader,
     pub(super) ahead: ReadAhead,
     /// The number of protection groups that the volume needs. The volume's owner watches it, and adds groups.
     wanted_groups: watch::Sender<u32>,
@@ -58,23 +58,23 @@ pub(super) struct Shared {
 
 /// A volume, open for writing. Dropping it ends all sending: what was not synced may be lost.
 pub struct Volume {
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<SharedWriterState>,
     runtime: Handle,
     flusher: AbortHandle,
 }
 
-impl Shared {
-    pub(super) fn lock(&self) -> MutexGuard<'_, Outgoing> {
+impl SharedWriterState {
+    pub(super) fn lock(&self) -> MutexGuard<'_, OutgoingRecords> {
         self.inner.lock().expect("no holder panics")
     }
 
     /// Wakes the threads that wait for the durable LSN (VDL) to advance, or for buffer space.
-    pub(super) fn ring(&self) {
+    pub(super) fn wake_waiters(&self) {
         self.changed.notify_all();
     }
 
     /// Fails the volume for good: no write is acknowledged from here on.
-    pub(super) fn end(&self, why: PagesError) {
+    pub(super) fn end(&self, why: PageIoError) {
         let mut inner = self.lock();
         if inner.ended.is_none() {
             tracing::warn!(error = %why, "the volume cannot be written any more");
@@ -82,21 +82,21 @@ impl Shared {
             self.ended.send_replace(true);
         }
         drop(inner);
-        self.ring();
+        self.wake_waiters();
     }
 }
 
 impl Volume {
     pub(super) fn start(
-        core: Writer,
-        caller: Arc<Caller>,
-        reading: Reading,
+        core: WriterStateMachine,
+        caller: Arc<RpcClient>,
+        reading: HedgedPageReader,
         cached_pages_max: usize,
     ) -> Volume {
         let layout = reading.layout();
         let groups = layout.groups.len();
-        let inner = Outgoing::new(core, &layout, cached_pages_max);
-        let shared = Arc::new(Shared {
+        let inner = OutgoingRecords::new(core, &layout, cached_pages_max);
+        let shared = Arc::new(SharedWriterState {
             inner: Mutex::new(inner),
             changed: Condvar::new(),
             caller,
@@ -122,7 +122,7 @@ impl Volume {
     }
 
     /// Applies a new segment layout, with added groups or replaced segments. Older memberships are ignored.
-    pub fn set_layout(&self, layout: Layout) {
+    pub fn set_layout(&self, layout: VolumeLayout) {
         {
             let mut inner = self.shared.lock();
             inner.compresses = layout.compresses();
@@ -139,7 +139,7 @@ impl Volume {
         }
         self.shared.reading.set_layout(layout);
         send::arrange(&self.shared);
-        self.shared.ring();
+        self.shared.wake_waiters();
     }
 
     /// Watches the number of protection groups that the volume needs. The layout's owner adds them, and calls `set_layout`.
@@ -149,20 +149,20 @@ impl Volume {
     }
 
     /// Waits until the volume becomes permanently unwritable, and returns the reason.
-    pub async fn ended(&self) -> PagesError {
+    pub async fn ended(&self) -> PageIoError {
         let mut ended = self.shared.ended.subscribe();
         // This wait cannot fail, because `self` owns the channel's sender.
         let _ = ended.wait_for(|ended| *ended).await;
         let why = self.shared.lock().ended.clone();
-        why.unwrap_or(PagesError::Fenced)
+        why.unwrap_or(PageIoError::Fenced)
     }
 
     /// Waits until there is buffer space for these writes, and the protection groups of all their pages exist.
     fn wait_for_space<'a>(
         &'a self,
-        mut inner: MutexGuard<'a, Outgoing>,
+        mut inner: MutexGuard<'a, OutgoingRecords>,
         writes: &[PageWrite],
-    ) -> Result<MutexGuard<'a, Outgoing>, PagesError> {
+    ) -> Result<MutexGuard<'a, OutgoingRecords>, PageIoError> {
         let begun = Instant::now();
         loop {
             if let Some(why) = &inner.ended {
@@ -176,7 +176,7 @@ impl Volume {
             if let Some(group) = missing {
                 self.want_groups(group.0.saturating_add(1));
                 if begun.elapsed() > GROW_TIMEOUT {
-                    return Err(PagesError::NoSpace(format!(
+                    return Err(PageIoError::NoSpace(format!(
                         "protection group {group} was not created in time"
                     )));
                 }
@@ -196,7 +196,7 @@ impl Volume {
     }
 
     /// Asks for another protection group when the last one fills up.
-    fn look_ahead(&self, page: PageId) {
+    fn request_next_group(&self, page: PageId) {
         let wanted = *self.shared.wanted_groups.borrow();
         let last = self
             .shared
@@ -209,7 +209,7 @@ impl Volume {
     }
 
     /// Fetches the uncached pages that these writes change only in part.
-    fn fetch_missing(&self, writes: &[PageWrite]) -> Result<(), PagesError> {
+    fn fetch_missing(&self, writes: &[PageWrite]) -> Result<(), PageIoError> {
         for write in self.partial(writes) {
             if self.shared.lock().cache.get(write.page).is_none() {
                 self.read(write.page)?;
@@ -224,11 +224,11 @@ impl Volume {
         let firsts = writes
             .chunk_by(|one, next| one.page == next.page)
             .map(|of_page| &of_page[0]);
-        firsts.filter(move |write| matches!(&write.content, Content::Bytes { data, .. } if data.len() < page_bytes))
+        firsts.filter(move |write| matches!(&write.content, PageWriteContent::Bytes { data, .. } if data.len() < page_bytes))
     }
 }
 
-impl Pages for Volume {
+impl PageDevice for Volume {
     fn page_bytes(&self) -> usize {
         self.shared.reading.page_bytes()
     }
@@ -237,23 +237,27 @@ impl Pages for Volume {
         VOLUME_BYTES_MAX / self.page_bytes() as u64
     }
 
-    fn read(&self, page: PageId) -> Result<Bytes, PagesError> {
+    fn read(&self, page: PageId) -> Result<Bytes, PageIoError> {
         let read = self.read_pages(&[page])?.pop();
         Ok(read.expect("as many pages as were asked for"))
     }
 
-    fn prefetch(&self, pages: &[PageId]) -> Result<(), PagesError> {
+    fn prefetch(&self, pages: &[PageId]) -> Result<(), PageIoError> {
         self.read_many(pages).map(drop)
     }
 
-    fn read_many(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PagesError> {
+    fn read_many(&self, pages: &[PageId]) -> Result<Vec<Bytes>, PageIoError> {
         self.read_pages(pages)
     }
 
-    fn write(&self, writes: Vec<PageWrite>, point: Point) -> Result<Lsn, PagesError> {
+    fn write(
+        &self,
+        writes: Vec<PageWrite>,
+        point: ConsistencyPointFlag,
+    ) -> Result<Lsn, PageIoError> {
         let beyond = writes.iter().find(|w| w.page.0 >= self.pages_max());
         if let Some(write) = beyond {
-            return Err(PagesError::BeyondEnd(write.page));
+            return Err(PageIoError::BeyondEnd(write.page));
         }
         let mut inner = loop {
             self.fetch_missing(&writes)?;
@@ -264,22 +268,23 @@ impl Pages for Volume {
             }
         };
         if let Some(page) = writes.iter().map(|write| write.page).max() {
-            self.look_ahead(page);
+            self.request_next_group(page);
         }
         Ok(inner.write(writes, point))
     }
 
-    fn sync(&self, lsn: Lsn) -> Result<(), PagesError> {
+    fn sync(&self, lsn: Lsn) -> Result<(), PageIoError> {
         let mut inner = self.shared.lock();
         if inner.core.vdl() < lsn {
             inner.awaited = inner.awaited.max(lsn);
             let (trips, usual) = inner.flush_to_quorums();
             let deadline = Instant::now() + LATE_MIN.max(usual * LATE_FACTOR);
             drop(inner);
-            self.shared.make_trips(trips, deadline);
+            self.shared.send_fast_appends(trips, deadline);
             inner = self.shared.lock();
             let late = deadline.saturating_duration_since(Instant::now());
-            let waits = |inner: &mut Outgoing| inner.core.vdl() < lsn && inner.ended.is_none();
+            let waits =
+                |inner: &mut OutgoingRecords| inner.core.vdl() < lsn && inner.ended.is_none();
             inner = self
                 .shared
                 .changed
@@ -308,9 +313,9 @@ impl Pages for Volume {
 }
 
 /// Logs which copies have not yet acknowledged the records that a sync waits for.
-fn warn_of_missing_copies(core: &Writer, lsn: Lsn) {
+fn warn_of_missing_copies(core: &WriterStateMachine, lsn: Lsn) {
     for group in core.groups() {
-        let copies = core.membership(group).map(Membership::copies);
+        let copies = core.membership(group).map(GroupMembership::copies);
         let reached: Vec<String> = copies
             .into_iter()
             .flatten()

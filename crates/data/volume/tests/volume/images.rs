@@ -5,11 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use quorate_volume::image::{PageSink, PageSource, PartReader, PartWriter};
+use quorate_volume::image::{ImageFileReader, ImageFileWriter, PageSink, PageSource};
 use quorate_volume::protocol::PageId;
-use quorate_volume::{Content, PageWrite, Pages, Point, Volume, VolumeView};
+use quorate_volume::{
+    ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent, Volume, VolumeView,
+};
 
-use crate::support::{Region, blocking, bytes, put};
+use crate::support::{TestRegion, blocking, bytes, put};
 
 const PAGES: u64 = 700;
 
@@ -21,17 +23,19 @@ fn write_round(volume: &Volume, round: u64) {
         if (page / 7 + round).is_multiple_of(3) {
             unit.push(PageWrite {
                 page: PageId(page + 2),
-                content: Content::Discard,
+                content: PageWriteContent::Discard,
             });
         } else {
             unit.push(bytes(page + 2, 100, b"here"));
         }
-        volume.write(unit, Point::Consistent).unwrap();
+        volume
+            .write(unit, ConsistencyPointFlag::Consistent)
+            .unwrap();
     }
 }
 
 /// Reads all of a read view's pages, one by one.
-fn all_of(pages: &impl Pages) -> BTreeMap<u64, Bytes> {
+fn all_of(pages: &impl PageDevice) -> BTreeMap<u64, Bytes> {
     let read = |page| (page, pages.read(PageId(page)).unwrap());
     let all = (0..PAGES + 10).map(read);
     all.filter(|(_, bytes)| bytes.iter().any(|b| *b != 0))
@@ -40,7 +44,7 @@ fn all_of(pages: &impl Pages) -> BTreeMap<u64, Bytes> {
 
 fn to_part(view: &Arc<VolumeView>) -> Vec<u8> {
     let page_bytes = u32::try_from(view.page_bytes()).unwrap();
-    let mut part = PartWriter::new(Vec::new(), page_bytes).unwrap();
+    let mut part = ImageFileWriter::new(Vec::new(), page_bytes).unwrap();
     let mut source = PageSource::new(view.clone()).unwrap();
     while let Some(pages) = source.next_pages().unwrap() {
         for (page, bytes) in pages {
@@ -53,7 +57,7 @@ fn to_part(view: &Arc<VolumeView>) -> Vec<u8> {
 
 fn from_part(part: &[u8], volume: &Arc<Volume>, present: &VolumeView) {
     let mut sink = PageSink::new(volume.clone(), present).unwrap();
-    let mut reader = PartReader::new(part).unwrap();
+    let mut reader = ImageFileReader::new(part).unwrap();
     while let Some((page, bytes)) = reader.next_page().unwrap() {
         sink.put(page, bytes).unwrap();
     }
@@ -62,12 +66,14 @@ fn from_part(part: &[u8], volume: &Arc<Volume>, present: &VolumeView) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_view_is_copied_page_by_page_while_the_writer_goes_on() {
-    let region = Region::start().await;
+    let region = TestRegion::start().await;
     let volume = Arc::new(region.open(1).await.unwrap());
     let writer = volume.clone();
     let writer = blocking(move || {
         write_round(&writer, 1);
-        let last = writer.write(Vec::new(), Point::Consistent).unwrap();
+        let last = writer
+            .write(Vec::new(), ConsistencyPointFlag::Consistent)
+            .unwrap();
         writer.sync(last).unwrap();
         writer
     })
@@ -90,7 +96,7 @@ async fn a_view_is_copied_page_by_page_while_the_writer_goes_on() {
     let left = region.open_other(&other, 1).await;
     blocking(move || {
         let unit = vec![bytes(2, 0, b"left"), bytes(PAGES + 5, 0, b"left")];
-        let last = left.write(unit, Point::Consistent).unwrap();
+        let last = left.write(unit, ConsistencyPointFlag::Consistent).unwrap();
         left.sync(last).unwrap();
     })
     .await;
@@ -116,13 +122,15 @@ async fn a_view_is_copied_page_by_page_while_the_writer_goes_on() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_view_has_all_that_was_acknowledged_before() {
-    let region = Region::start().await;
+    let region = TestRegion::start().await;
     let volume = Arc::new(region.open(1).await.unwrap());
     for round in 1..=20_u64 {
         let writer = volume.clone();
         blocking(move || {
             let unit = vec![bytes(5, 0, &round.to_le_bytes())];
-            let lsn = writer.write(unit, Point::Consistent).unwrap();
+            let lsn = writer
+                .write(unit, ConsistencyPointFlag::Consistent)
+                .unwrap();
             writer.sync(lsn).unwrap();
         })
         .await;
@@ -137,14 +145,16 @@ async fn a_view_has_all_that_was_acknowledged_before() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pages_of_several_groups_are_listed_with_a_zone_gone() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     region.grow_to(2).await;
     let volume = Arc::new(region.open(1).await.unwrap());
     let beyond = region.layout.pages_per_group + 3;
     let writer = volume.clone();
     blocking(move || {
         let unit = vec![bytes(9, 0, b"first"), bytes(beyond, 0, b"second")];
-        let lsn = writer.write(unit, Point::Consistent).unwrap();
+        let lsn = writer
+            .write(unit, ConsistencyPointFlag::Consistent)
+            .unwrap();
         writer.sync(lsn).unwrap();
     })
     .await;
@@ -163,7 +173,7 @@ async fn pages_of_several_groups_are_listed_with_a_zone_gone() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn a_copy_and_the_changes_after_it_give_the_later_view() {
-    let region = Region::start().await;
+    let region = TestRegion::start().await;
     let volume = Arc::new(region.open(1).await.unwrap());
     let mut copy = BTreeMap::new();
     let mut last = None;

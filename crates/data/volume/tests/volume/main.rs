@@ -3,9 +3,9 @@
 // A test fails where it unwraps.
 #![allow(clippy::unwrap_used)]
 
-mod forks;
+mod clones;
+mod fast_path;
 mod images;
-mod lanes;
 mod page_holders;
 mod quorum;
 mod redo;

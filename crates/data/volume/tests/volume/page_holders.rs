@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use quorate_volume::Volume;
 
-use crate::support::{Region, blocking, put, starts_with};
+use crate::support::{TestRegion, blocking, put, starts_with};
 
 const PAGES: u64 = 40;
 const TEXT: &[u8] = b"the text of a page";
 
 /// Creates a test volume whose log records are all coalesced into pages, and removed from the segments' logs.
-async fn in_pages() -> (Region, Arc<Volume>) {
-    let mut region = Region::start().await;
+async fn in_pages() -> (TestRegion, Arc<Volume>) {
+    let mut region = TestRegion::start().await;
     region.keep_little_log();
     region.restart().await;
     let volume = Arc::new(region.open(1).await.unwrap());
@@ -22,7 +22,7 @@ async fn in_pages() -> (Region, Arc<Volume>) {
     (region, volume)
 }
 
-async fn assert_read_from_zone_alone(mut region: Region, zone: char) {
+async fn assert_read_from_zone_alone(mut region: TestRegion, zone: char) {
     let view = region.view(1).await.unwrap();
     for other in ['a', 'b', 'c'].into_iter().filter(|other| *other != zone) {
         region.kill(other);
@@ -51,7 +51,7 @@ async fn each_node_has_the_pages_once_also_after_a_restart() {
 async fn a_segment_whose_page_holder_is_gone_fetches_the_pages() {
     let (mut region, _volume) = in_pages().await;
     let group = region.layout.groups.values_mut().next().unwrap();
-    group.membership = group.membership.doubled(0, 6).unwrap();
+    group.membership = group.membership.begin_replacement(0, 6).unwrap();
     group.places.insert(6, group.places[&2].clone());
     region.settle().await;
     region

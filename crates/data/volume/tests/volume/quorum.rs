@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use quorate_volume::protocol::{EVEN_GROUPS, GroupIndex, PageId, VolumeEpoch};
-use quorate_volume::{OpenError, Pages, PagesError, Point};
+use quorate_volume::{ConsistencyPointFlag, OpenError, PageDevice, PageIoError};
 
-use crate::support::{Region, blocking, bytes, put, starts_with};
+use crate::support::{TestRegion, blocking, bytes, put, starts_with};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_synced_is_read_by_the_next_writer_with_a_zone_gone() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     let first = region.open(1).await.unwrap();
     blocking(move || {
         put(&first, 3, b"kept");
@@ -29,16 +29,19 @@ async fn what_was_synced_is_read_by_the_next_writer_with_a_zone_gone() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_writer_is_refused_by_the_segments() {
-    let region = Region::start().await;
+    let region = TestRegion::start().await;
     let first = region.open(1).await.unwrap();
     let second = region.open(2).await.unwrap();
     blocking(move || {
-        let lsn = first.write(vec![bytes(0, 0, b"late")], Point::Consistent);
+        let lsn = first.write(vec![bytes(0, 0, b"late")], ConsistencyPointFlag::Consistent);
         if let Ok(lsn) = lsn {
-            assert_eq!(first.sync(lsn), Err(PagesError::Fenced));
+            assert_eq!(first.sync(lsn), Err(PageIoError::Fenced));
         }
-        let later = first.write(vec![bytes(0, 0, b"later")], Point::Consistent);
-        assert_eq!(later, Err(PagesError::Fenced));
+        let later = first.write(
+            vec![bytes(0, 0, b"later")],
+            ConsistencyPointFlag::Consistent,
+        );
+        assert_eq!(later, Err(PageIoError::Fenced));
         assert!(starts_with(&second, 0, &[0; 8]));
         put(&second, 0, b"mine");
     })
@@ -49,7 +52,7 @@ async fn an_old_writer_is_refused_by_the_segments() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_zone_that_returns_fills_its_gap_from_its_peers() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     let volume = region.open(1).await.unwrap();
     region.kill('c');
     let volume = blocking(move || {
@@ -74,7 +77,7 @@ async fn a_zone_that_returns_fills_its_gap_from_its_peers() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_nodes_killed_and_revived_have_what_was_synced() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     let volume = region.open(1).await.unwrap();
     blocking(move || {
         for round in 0..50_u64 {
@@ -82,12 +85,14 @@ async fn all_nodes_killed_and_revived_have_what_was_synced() {
                 bytes(round % 7, 16, &round.to_le_bytes()),
                 bytes(900, 0, b"both"),
             ];
-            let lsn = volume.write(unit, Point::Consistent).unwrap();
+            let lsn = volume
+                .write(unit, ConsistencyPointFlag::Consistent)
+                .unwrap();
             volume.sync(lsn).unwrap();
         }
         // Half of an operation, without a consistency point: recovery must not end with it.
         let half = vec![bytes(901, 0, b"half")];
-        volume.write(half, Point::Inside).unwrap();
+        volume.write(half, ConsistencyPointFlag::Inside).unwrap();
     })
     .await;
     region.restart().await;
@@ -106,7 +111,7 @@ async fn all_nodes_killed_and_revived_have_what_was_synced() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pages_and_log_agree_when_all_nodes_come_back_after_coalescing() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     let volume = region.open(1).await.unwrap();
     let volume = blocking(move || {
         for page in 0..40 {
@@ -148,7 +153,7 @@ async fn pages_and_log_agree_when_all_nodes_come_back_after_coalescing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_that_is_lost_is_replaced_by_one_that_takes_pages_from_its_peers() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     let volume = region.open(1).await.unwrap();
     let volume = blocking(move || {
         for page in 0..40 {
@@ -199,7 +204,7 @@ async fn a_copy_that_is_lost_is_replaced_by_one_that_takes_pages_from_its_peers(
 /// A write beyond the last protection group waits until another group is added.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_volume_grows_by_a_group_when_it_is_written_further() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     let volume = Arc::new(region.open(1).await.unwrap());
     let beyond = region.layout.pages_per_group + 5;
     let writer = volume.clone();
@@ -220,7 +225,7 @@ async fn the_volume_grows_by_a_group_when_it_is_written_further() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_with_a_damaged_log_is_filled_and_counts_again() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     // With zone b down, every write waits for zone c, which then syncs each in its own batch. Corruption in the last batch would
     // look like a torn write.
     region.kill('b');
@@ -276,7 +281,7 @@ async fn a_copy_with_a_damaged_log_is_filled_and_counts_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_volume_is_written_at_the_far_end_of_128_tib() {
     const PAGES: u64 = (128 << 40) / 8_192;
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     region.layout.pages_per_group = (10 << 30) / 8_192;
     region.grow_to(EVEN_GROUPS).await;
     let volume = region.open(1).await.unwrap();
@@ -287,8 +292,11 @@ async fn a_volume_is_written_at_the_far_end_of_128_tib() {
         assert_eq!(volume.pages_max(), PAGES);
         put(&volume, 0, b"near");
         put(&volume, PAGES - 1, b"far");
-        let beyond = volume.write(vec![bytes(PAGES, 0, b"no")], Point::Consistent);
-        assert_eq!(beyond, Err(PagesError::BeyondEnd(PageId(PAGES))));
+        let beyond = volume.write(
+            vec![bytes(PAGES, 0, b"no")],
+            ConsistencyPointFlag::Consistent,
+        );
+        assert_eq!(beyond, Err(PageIoError::BeyondEnd(PageId(PAGES))));
     })
     .await;
     let begun = std::time::Instant::now();
@@ -310,7 +318,7 @@ async fn a_volume_is_written_at_the_far_end_of_128_tib() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_segment_is_replaced_while_writes_go_on() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     let volume = region.open(1).await.unwrap();
     let volume = blocking(move || {
         for page in 0..50 {
@@ -344,7 +352,7 @@ async fn a_lost_segment_is_replaced_while_writes_go_on() {
 /// first.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_layout_is_known_by_what_it_would_remove() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     let old = region.layout.clone();
     assert!(!region.removes_some(&old));
     region.replace(5, 6).await;

@@ -7,17 +7,17 @@ use bytes::Bytes;
 use quorate_base::UnixMillis;
 use quorate_volume::image::PageSink;
 use quorate_volume::protocol::{Lsn, PageId};
-use quorate_volume::redo::{Complete, ReadError, RedoEntry, RedoSource};
-use quorate_volume::{Content, PageWrite, Pages, Point, Volume};
+use quorate_volume::redo::{DurableLogExtent, RedoEntry, RedoReadError, RedoSource};
+use quorate_volume::{ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent, Volume};
 
-use crate::support::{Region, blocking};
+use crate::support::{TestRegion, blocking};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
 fn at(page: u64, offset: usize, data: &[u8]) -> PageWrite {
     PageWrite {
         page: PageId(page),
-        content: Content::Bytes {
+        content: PageWriteContent::Bytes {
             offset,
             data: Bytes::copy_from_slice(data),
         },
@@ -25,13 +25,15 @@ fn at(page: u64, offset: usize, data: &[u8]) -> PageWrite {
 }
 
 fn put(volume: &Volume, unit: Vec<PageWrite>) -> Lsn {
-    let lsn = volume.write(unit, Point::Consistent).unwrap();
+    let lsn = volume
+        .write(unit, ConsistencyPointFlag::Consistent)
+        .unwrap();
     volume.sync(lsn).unwrap();
     lsn
 }
 
 /// Waits until the segments report the log as durable up to `lsn`.
-async fn complete(redo: &RedoSource, lsn: Lsn) -> Complete {
+async fn complete(redo: &RedoSource, lsn: Lsn) -> DurableLogExtent {
     let known = async {
         loop {
             if let Ok(complete) = redo.complete().await
@@ -61,7 +63,7 @@ async fn read(redo: &RedoSource, after: Lsn, to: Lsn) -> Vec<RedoEntry> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_last_write_keeps_its_time_when_it_is_read_later() {
-    let region = Region::start().await;
+    let region = TestRegion::start().await;
     let volume = region.open(1).await.unwrap();
     let (lsn, _volume) = blocking(move || (put(&volume, vec![at(1, 0, b"last")]), volume)).await;
     let redo = region.redo(5);
@@ -75,7 +77,7 @@ async fn the_last_write_keeps_its_time_when_it_is_read_later() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     region.grow_to(2).await;
     let beyond = region.layout.pages_per_group;
     let first = region.open(1).await.unwrap();
@@ -93,7 +95,7 @@ async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
         put(&first, vec![at(900, 0, &[7; 8_192])]);
         // Write half of an atomic operation, without a consistency point. The next writer's recovery must truncate it.
         first
-            .write(vec![at(901, 0, b"half")], Point::Inside)
+            .write(vec![at(901, 0, b"half")], ConsistencyPointFlag::Inside)
             .unwrap();
         first
     })
@@ -103,7 +105,7 @@ async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
     let last = blocking(move || {
         let discard = PageWrite {
             page: PageId(900),
-            content: Content::Discard,
+            content: PageWriteContent::Discard,
         };
         put(&second, vec![discard, at(3, 100, b"second")]);
         (put(&second, vec![at(beyond, 4, b"end")]), second)
@@ -148,7 +150,7 @@ async fn the_log_of_two_writers_and_two_groups_fills_another_volume() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reading_goes_on_where_it_ended_with_a_zone_gone() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     let volume = region.open(1).await.unwrap();
     let (volume, middle) = blocking(move || {
         let middle = put(&volume, vec![at(1, 0, b"one")]);
@@ -173,7 +175,7 @@ async fn reading_goes_on_where_it_ended_with_a_zone_gone() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn log_that_is_in_pages_alone_is_gone_and_what_is_held_is_not() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     region.keep_little_log();
     for zone in ['a', 'b', 'c'] {
         region.kill(zone);
@@ -198,7 +200,7 @@ async fn log_that_is_in_pages_alone_is_gone_and_what_is_held_is_not() {
     region.coalesce().await;
     let held = read(&redo, middle, last).await;
     assert!(held.len() > 100, "{}", held.len());
-    redo.let_go().await;
+    redo.release_hold().await;
     region.coalesce().await;
     let (volume, last) = fill(volume, b'c').await;
     region.wait_for_all(last).await;
@@ -206,6 +208,6 @@ async fn log_that_is_in_pages_alone_is_gone_and_what_is_held_is_not() {
     let complete = complete(&redo, last).await;
     let mut reading = redo.read(&complete, middle, UnixMillis::now()).await;
     let refused = reading.next_entries().await.unwrap_err();
-    assert!(matches!(refused, ReadError::Gone(_)), "{refused}");
+    assert!(matches!(refused, RedoReadError::Gone(_)), "{refused}");
     drop(volume);
 }

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use quorate_volume::protocol::PageId;
-use quorate_volume::{Pages, PagesError, Point};
+use quorate_volume::{ConsistencyPointFlag, PageDevice, PageIoError};
 
-use crate::support::{PAGES_PER_GROUP, Region, blocking, bytes, put, starts_with};
+use crate::support::{PAGES_PER_GROUP, TestRegion, blocking, bytes, put, starts_with};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_view_stays_at_its_point_while_the_writer_goes_on() {
-    let region = Region::start().await;
+    let region = TestRegion::start().await;
     let volume = region.open(1).await.unwrap();
     let volume = blocking(move || {
         put(&volume, 5, b"before");
@@ -26,15 +26,15 @@ async fn a_view_stays_at_its_point_while_the_writer_goes_on() {
         put(&volume, 5, b"after!");
         assert!(starts_with(&view, 5, b"before"));
         assert!(starts_with(&volume, 5, b"after!"));
-        let refused = view.write(vec![bytes(5, 0, b"no")], Point::Consistent);
-        assert_eq!(refused, Err(PagesError::ReadOnly));
+        let refused = view.write(vec![bytes(5, 0, b"no")], ConsistencyPointFlag::Consistent);
+        assert_eq!(refused, Err(PageIoError::ReadOnly));
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_writes_are_found_where_nobody_writes_and_nobody_was_notified() {
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     let volume = region.open(1).await.unwrap();
     let reported = blocking(move || {
         for page in 0..50 {
@@ -66,7 +66,7 @@ async fn acknowledged_writes_are_found_where_nobody_writes_and_nobody_was_notifi
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_view_that_reads_ahead_stays_at_its_point() {
-    let region = Region::start().await;
+    let region = TestRegion::start().await;
     let volume = region.open(1).await.unwrap();
     let volume = blocking(move || {
         for page in 0..200 {
@@ -101,7 +101,7 @@ async fn a_view_that_reads_ahead_stays_at_its_point() {
 async fn pages_read_ahead_are_never_older_than_what_was_written() {
     const PAGES: u64 = 150;
     const ROUNDS: u64 = 20;
-    let region = Region::start().await;
+    let region = TestRegion::start().await;
     let volume = Arc::new(region.open(1).await.unwrap());
     let written: Arc<Vec<AtomicU64>> = Arc::new((0..PAGES).map(|_| AtomicU64::new(0)).collect());
     let is_over = Arc::new(AtomicBool::new(false));
@@ -137,7 +137,9 @@ async fn pages_read_ahead_are_never_older_than_what_was_written() {
                     let page = (step * 37) % PAGES;
                     let text = [round.to_be_bytes(), page.to_be_bytes()].concat();
                     let writes = vec![bytes(page, 0, &text)];
-                    let lsn = volume.write(writes, Point::Consistent).unwrap();
+                    let lsn = volume
+                        .write(writes, ConsistencyPointFlag::Consistent)
+                        .unwrap();
                     written[page as usize].store(round, Ordering::Release);
                     if step % 10 == 0 {
                         volume.sync(lsn).unwrap();
@@ -158,7 +160,7 @@ async fn pages_read_ahead_are_never_older_than_what_was_written() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_view_of_several_groups_outlasts_coalescing() {
     const PAGES: [u64; 2] = [0, PAGES_PER_GROUP];
-    let mut region = Region::start().await;
+    let mut region = TestRegion::start().await;
     region.grow_to(2).await;
     let volume = Arc::new(region.open(1).await.unwrap());
     let write = async |text: &'static [u8]| {

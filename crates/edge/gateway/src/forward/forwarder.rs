@@ -18,11 +18,11 @@ use tokio::sync::{Mutex, MutexGuard};
 
 use quorate_base::AccountId;
 use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::Call;
-use quorate_wire::sigv4::{Payload, Scope};
+use quorate_wire::service::VerifiedCall;
+use quorate_wire::sigv4::{CredentialScope, PayloadVerifier};
 
-use super::upload::{BodyError, Upload};
-use super::upstream::{Upstream, describe_decoded, malformed, remove_of_connection};
+use super::upload::{BodyError, StreamedUpload};
+use super::upstream::{UpstreamEndpoint, describe_decoded, malformed, remove_of_connection};
 
 /// The name that stands for all services without an endpoint of their own.
 pub const DEFAULT: &str = "default";
@@ -52,7 +52,7 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Forwards AWS calls to upstream endpoints, chosen by the service's signing name.
 pub struct Forwarder {
-    upstreams: BTreeMap<String, Upstream>,
+    upstreams: BTreeMap<String, UpstreamEndpoint>,
     account: HeaderValue,
     /// A lock for each of the [`SERIALIZED`] services.
     queues: BTreeMap<&'static str, Mutex<()>>,
@@ -60,21 +60,23 @@ pub struct Forwarder {
 }
 
 /// The body of a forwarded call.
-pub(crate) enum Outgoing {
+pub(crate) enum ForwardedBody {
     Whole(Bytes),
-    Streamed(Incoming, Box<Payload>),
+    Streamed(Incoming, Box<PayloadVerifier>),
 }
 
 impl Forwarder {
     /// Creates a forwarder without opening any connection.
     #[must_use]
-    pub fn new(upstreams: BTreeMap<String, Upstream>, account: &AccountId) -> Forwarder {
+    pub fn new(upstreams: BTreeMap<String, UpstreamEndpoint>, account: &AccountId) -> Forwarder {
         let mut plain = HttpConnector::new();
         plain.enforce_http(false);
         plain.set_nodelay(true);
         plain.set_connect_timeout(Some(CONNECT_TIMEOUT));
-        let connector =
-            HttpsConnector::from((plain, tls(upstreams.values().any(Upstream::has_tls))));
+        let connector = HttpsConnector::from((
+            plain,
+            tls(upstreams.values().any(UpstreamEndpoint::has_tls)),
+        ));
         Forwarder {
             upstreams,
             account: account.as_str().parse().expect("digits fit a header"),
@@ -98,13 +100,17 @@ impl Forwarder {
         service != "s3" && self.upstream(service).is_some_and(|it| !it.has_tls())
     }
 
-    fn upstream(&self, service: &str) -> Option<&Upstream> {
+    fn upstream(&self, service: &str) -> Option<&UpstreamEndpoint> {
         self.upstreams.get(service).or(self.upstreams.get(DEFAULT))
     }
 
     /// Waits for earlier calls to finish, for a service whose calls reach an emulator one at a time ([`SERIALIZED`]). An endpoint
     /// with TLS is assumed not to be an emulator.
-    async fn queue(&self, service: &str, upstream: &Upstream) -> Option<MutexGuard<'_, ()>> {
+    async fn queue(
+        &self,
+        service: &str,
+        upstream: &UpstreamEndpoint,
+    ) -> Option<MutexGuard<'_, ()>> {
         let queue = self.queues.get(service).filter(|_| !upstream.has_tls())?;
         tokio::time::timeout(QUEUE_TIMEOUT, queue.lock()).await.ok()
     }
@@ -112,9 +118,9 @@ impl Forwarder {
     /// Forwards a request to the upstream endpoint. A request without a SigV4 scope goes unsigned to the S3 endpoint.
     pub(crate) async fn send(
         &self,
-        scope: Option<&Scope>,
+        scope: Option<&CredentialScope>,
         parts: &Parts,
-        body: Outgoing,
+        body: ForwardedBody,
     ) -> Result<Response<Incoming>, FrontDoorError> {
         let service = scope.map_or("s3", |scope| &scope.service);
         let upstream = self
@@ -130,15 +136,17 @@ impl Forwarder {
         headers.insert(FORWARDED, HeaderValue::from_static("1"));
         headers.insert("x-moto-account-id", self.account.clone());
         let (whole, upload) = match body {
-            Outgoing::Whole(bytes) => (bytes, None),
-            Outgoing::Streamed(body, payload) if body.is_end_stream() => (payload.finish()?, None),
-            Outgoing::Streamed(body, payload) => {
+            ForwardedBody::Whole(bytes) => (bytes, None),
+            ForwardedBody::Streamed(body, payload) if body.is_end_stream() => {
+                (payload.finish()?, None)
+            }
+            ForwardedBody::Streamed(body, payload) => {
                 if payload.is_decoded() {
                     describe_decoded(&mut headers);
                 }
                 (
                     Bytes::new(),
-                    Some(Upload {
+                    Some(StreamedUpload {
                         body,
                         payload: Some(*payload),
                     }),
@@ -172,7 +180,7 @@ impl Forwarder {
     /// Forwards a request, and buffers the entire response.
     pub(crate) async fn ask(
         &self,
-        scope: &Scope,
+        scope: &CredentialScope,
         parts: Parts,
         body: Bytes,
     ) -> Result<Response<Bytes>, FrontDoorError> {
@@ -181,7 +189,7 @@ impl Forwarder {
 
     async fn ask_within(
         &self,
-        scope: &Scope,
+        scope: &CredentialScope,
         mut parts: Parts,
         body: Bytes,
         within: Duration,
@@ -189,7 +197,7 @@ impl Forwarder {
         parts.headers.remove(http::header::ACCEPT_ENCODING);
         let request = async {
             let (mut head, body) = self
-                .send(Some(scope), &parts, Outgoing::Whole(body))
+                .send(Some(scope), &parts, ForwardedBody::Whole(body))
                 .await?
                 .into_parts();
             let body = Limited::new(body, READ_BYTES_MAX).collect().await;
@@ -209,11 +217,15 @@ impl Forwarder {
     ///
     /// # Errors
     /// When the endpoint does not answer.
-    pub async fn call(&self, service: &str, call: Call) -> Result<Response<Bytes>, FrontDoorError> {
+    pub async fn call(
+        &self,
+        service: &str,
+        call: VerifiedCall,
+    ) -> Result<Response<Bytes>, FrontDoorError> {
         let (mut parts, ()) = Request::new(()).into_parts();
         (parts.method, parts.headers) = (call.method, call.headers);
         parts.uri = call.target.parse().map_err(|_| malformed())?;
-        let scope = Scope {
+        let scope = CredentialScope {
             access_key: String::new(),
             day: String::new(),
             region: call.region.to_string(),
@@ -253,7 +265,7 @@ impl Forwarder {
 /// time.
 fn refuse_error_page(
     service: &str,
-    upstream: &Upstream,
+    upstream: &UpstreamEndpoint,
     response: &Response<Incoming>,
 ) -> Result<(), FrontDoorError> {
     let kind = response.headers().get(http::header::CONTENT_TYPE);

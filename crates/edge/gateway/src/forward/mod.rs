@@ -11,7 +11,7 @@ mod upload;
 mod upstream;
 mod webhook;
 
-pub(crate) use forwarder::Outgoing;
+pub(crate) use forwarder::ForwardedBody;
 pub use forwarder::{DEFAULT, Forwarder};
-pub use upstream::{Upstream, UpstreamKey, parse_url};
+pub use upstream::{UpstreamEndpoint, UpstreamKey, parse_url};
 pub use webhook::Webhook;

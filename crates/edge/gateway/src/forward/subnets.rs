@@ -4,28 +4,28 @@ use http::Request;
 use http::header::CONTENT_TYPE;
 use serde::Deserialize;
 
-use quorate_base::{Boxed, RegionName};
-use quorate_wire::sigv4::Scope;
+use quorate_base::{BoxedFuture, RegionName};
+use quorate_wire::sigv4::CredentialScope;
 use quorate_wire::subnets::{Subnet, SubnetSource};
 
 use super::forwarder::Forwarder;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Described {
+struct DescribeSubnetsResponse {
     #[serde(default)]
-    subnet_set: Items,
+    subnet_set: SubnetSet,
 }
 
 #[derive(Default, Deserialize)]
-struct Items {
+struct SubnetSet {
     #[serde(default)]
-    item: Vec<Item>,
+    item: Vec<SubnetItem>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Item {
+struct SubnetItem {
     subnet_id: String,
     availability_zone: String,
     vpc_id: String,
@@ -36,7 +36,7 @@ impl SubnetSource for Forwarder {
         &'a self,
         region: &'a RegionName,
         ids: &'a [&'a str],
-    ) -> Boxed<'a, Result<Vec<Subnet>, String>> {
+    ) -> BoxedFuture<'a, Result<Vec<Subnet>, String>> {
         // Query by filter, which ignores unknown subnet ids. The parameter `SubnetId` would fail on them.
         let form = form_urlencoded::Serializer::new(String::new())
             .extend_pairs([
@@ -54,7 +54,7 @@ impl SubnetSource for Forwarder {
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(());
         let (parts, ()) = request.expect("the request is constant").into_parts();
-        let scope = Scope {
+        let scope = CredentialScope {
             access_key: String::new(),
             day: String::new(),
             region: region.to_string(),
@@ -66,11 +66,11 @@ impl SubnetSource for Forwarder {
                 .await
                 .map_err(|error| error.message)?;
             let text = String::from_utf8_lossy(answer.body());
-            let described: Option<Described> = quick_xml::de::from_str(&text)
+            let described: Option<DescribeSubnetsResponse> = quick_xml::de::from_str(&text)
                 .ok()
                 .filter(|_| answer.status().is_success());
             let described = described.ok_or_else(|| format!("The endpoint to which ec2 is forwarded did not describe the subnets: {text:.300}"))?;
-            let subnet = |item: Item| {
+            let subnet = |item: SubnetItem| {
                 let zone = item.availability_zone.parse().map_err(|error| {
                     format!("The zone of {} is not supported: {error}", item.subnet_id)
                 })?;

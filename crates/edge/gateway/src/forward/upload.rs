@@ -6,17 +6,17 @@ use std::task::{Context, Poll, ready};
 use bytes::Bytes;
 use hyper::body::{Body, Frame, Incoming};
 
-use quorate_wire::sigv4::Payload;
+use quorate_wire::sigv4::PayloadVerifier;
 
 pub(super) type BodyError = Box<dyn std::error::Error + Send + Sync>;
 
-pub(super) struct Upload {
+pub(super) struct StreamedUpload {
     pub(super) body: Incoming,
     /// The verifier of the body's signed payload; none once the body has ended.
-    pub(super) payload: Option<Payload>,
+    pub(super) payload: Option<PayloadVerifier>,
 }
 
-impl Body for Upload {
+impl Body for StreamedUpload {
     type Data = Bytes;
     type Error = BodyError;
 
@@ -24,11 +24,13 @@ impl Body for Upload {
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
-        let Upload { body, payload } = self.get_mut();
+        let StreamedUpload { body, payload } = self.get_mut();
         while let Some(checked) = payload {
             let passing = match ready!(Pin::new(&mut *body).poll_frame(context)) {
                 Some(frame) => checked.push(frame?.into_data().unwrap_or_default())?,
-                None => payload.take().map_or(Ok(Bytes::new()), Payload::finish)?,
+                None => payload
+                    .take()
+                    .map_or(Ok(Bytes::new()), PayloadVerifier::finish)?,
             };
             if !passing.is_empty() {
                 return Poll::Ready(Some(Ok(Frame::data(passing))));

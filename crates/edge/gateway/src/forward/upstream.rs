@@ -7,7 +7,8 @@ use http::{HeaderMap, HeaderValue, Method, Uri};
 use quorate_base::UnixMillis;
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::sigv4::{
-    CONTENT_SHA256, RequestTime, Scope, Secret, SignedRequest, UNSIGNED_PAYLOAD, sign,
+    CONTENT_SHA256, CredentialScope, RequestTime, SecretAccessKey, SignedRequest, UNSIGNED_PAYLOAD,
+    sign,
 };
 
 use super::forwarder::DEFAULT;
@@ -42,7 +43,7 @@ const PRESIGNED: [&str; 7] = [
 ];
 
 /// An endpoint to which calls for other AWS services are forwarded.
-pub struct Upstream {
+pub struct UpstreamEndpoint {
     /// The endpoint's URL, validated by [`parse_url`].
     pub url: Uri,
     /// The access key for this endpoint.
@@ -54,7 +55,7 @@ pub struct UpstreamKey {
     /// The access key id.
     pub id: String,
     /// Its secret.
-    pub secret: Secret,
+    pub secret: SecretAccessKey,
     /// Its session token.
     pub token: Option<HeaderValue>,
 }
@@ -81,7 +82,7 @@ pub fn parse_url(service: &str, text: &str) -> Result<Uri, &'static str> {
     Ok(url)
 }
 
-impl Upstream {
+impl UpstreamEndpoint {
     pub(super) fn has_tls(&self) -> bool {
         self.url.scheme() == Some(&Scheme::HTTPS)
     }
@@ -126,7 +127,7 @@ impl Upstream {
     /// Signs a forwarded request with SigV4 for the upstream endpoint, using the region and the service of `scope`.
     pub(super) fn sign(
         &self,
-        scope: &Scope,
+        scope: &CredentialScope,
         method: &Method,
         uri: &Uri,
         headers: &mut HeaderMap,
@@ -155,7 +156,7 @@ impl Upstream {
                 .collect(),
             body,
         };
-        let scope = Scope {
+        let scope = CredentialScope {
             access_key: self.key.id.clone(),
             day: date[..8].to_owned(),
             ..scope.clone()

@@ -5,18 +5,18 @@ use std::sync::Arc;
 
 use tokio::sync::{Notify, watch};
 
-use quorate_iam::Gate;
-use quorate_wire::service::Service;
+use quorate_iam::Authorizer;
+use quorate_wire::service::AwsService;
 
 use crate::forward::Forwarder;
 use crate::front_door::browser::BrowserPages;
-use crate::front_door::pages::MetricsPage;
+use crate::front_door::health_and_metrics::MetricsPage;
 use crate::front_door::test_mode::TestMode;
 
 /// The handlers behind the gateway's API listener: the AWS services, the authorizer, the forwarder and the local pages.
-pub struct Backends {
-    pub(crate) services: BTreeMap<&'static str, Arc<dyn Service>>,
-    pub(crate) gate: Arc<Gate>,
+pub struct ApiBackends {
+    pub(crate) services: BTreeMap<&'static str, Arc<dyn AwsService>>,
+    pub(crate) gate: Arc<Authorizer>,
     pub(crate) forwarder: Arc<Forwarder>,
     /// The source of the `/metrics` page, if the gateway serves one.
     pub metrics: Option<Arc<dyn MetricsPage>>,
@@ -26,14 +26,14 @@ pub struct Backends {
     pub test_mode: Option<TestMode>,
 }
 
-impl Backends {
+impl ApiBackends {
     /// Creates the API listener's handlers. `gate` authorizes every call before it reaches a service or the forwarder.
     pub fn new(
-        services: impl IntoIterator<Item = Arc<dyn Service>>,
-        gate: Arc<Gate>,
+        services: impl IntoIterator<Item = Arc<dyn AwsService>>,
+        gate: Arc<Authorizer>,
         forwarder: Arc<Forwarder>,
-    ) -> Backends {
-        Backends {
+    ) -> ApiBackends {
+        ApiBackends {
             services: services
                 .into_iter()
                 .map(|service| (service.signing_name(), service))
@@ -48,22 +48,22 @@ impl Backends {
 }
 
 #[derive(Default)]
-struct State {
-    backends: Option<Arc<Backends>>,
+struct BackendSwitchState {
+    backends: Option<Arc<ApiBackends>>,
     is_ready: bool,
     is_cut_off: bool,
 }
 
 /// Connects the API listener to its backends. Requests wait while there are none.
 #[derive(Default)]
-pub struct Switch {
-    state: watch::Sender<State>,
+pub struct BackendSwitch {
+    state: watch::Sender<BackendSwitchState>,
     reset: Notify,
 }
 
-impl Switch {
+impl BackendSwitch {
     /// Gives the API listener its handlers, which releases the requests that wait for them.
-    pub fn connect(&self, backends: Backends) {
+    pub fn connect(&self, backends: ApiBackends) {
         self.state
             .send_modify(|state| state.backends = Some(Arc::new(backends)));
     }
@@ -98,7 +98,7 @@ impl Switch {
         self.state.borrow().is_ready
     }
 
-    pub(crate) async fn backends(&self) -> Arc<Backends> {
+    pub(crate) async fn backends(&self) -> Arc<ApiBackends> {
         loop {
             if let Some(backends) = &self.state.borrow().backends {
                 return backends.clone();
@@ -119,7 +119,7 @@ impl Switch {
         self.wait_for(|state| state.is_ready).await;
     }
 
-    async fn wait_for(&self, condition: impl FnMut(&State) -> bool) {
+    async fn wait_for(&self, condition: impl FnMut(&BackendSwitchState) -> bool) {
         self.state
             .subscribe()
             .wait_for(condition)

@@ -9,11 +9,11 @@ use quorate_wire::error::FrontDoorError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
-use crate::front_door::answer;
 use crate::front_door::config::FrontDoorConfig;
+use crate::front_door::responses;
 
 /// A request body with its share of the memory budget for all bodies. Dropping it releases the share.
-pub(crate) struct HeldBody {
+pub(crate) struct BufferedBody {
     pub(crate) bytes: Bytes,
     pub(crate) _space: Option<OwnedSemaphorePermit>,
 }
@@ -27,9 +27,9 @@ pub(crate) async fn read(
     bytes_max: u32,
     config: &FrontDoorConfig,
     space: &Arc<Semaphore>,
-) -> Result<HeldBody, FrontDoorError> {
+) -> Result<BufferedBody, FrontDoorError> {
     if body.is_end_stream() {
-        return Ok(HeldBody {
+        return Ok(BufferedBody {
             bytes: Bytes::new(),
             _space: None,
         });
@@ -40,18 +40,18 @@ pub(crate) async fn read(
     let length = u32::try_from(announced.unwrap_or(u64::from(bytes_max)))
         .ok()
         .filter(|length| *length <= bytes_max)
-        .ok_or_else(|| answer::too_large(bytes_max))?;
+        .ok_or_else(|| responses::too_large(bytes_max))?;
     let mut held: Option<OwnedSemaphorePermit> = None;
     let mut bytes = BytesMut::new();
     loop {
         let frame = timeout_at(deadline, body.frame());
-        match frame.await.map_err(|_| answer::too_slow("body"))? {
+        match frame.await.map_err(|_| responses::too_slow("body"))? {
             None => break,
-            Some(Err(_)) => return Err(answer::broken_body()),
+            Some(Err(_)) => return Err(responses::broken_body()),
             Some(Ok(frame)) => {
                 if let Ok(data) = frame.into_data() {
                     if bytes.len() + data.len() > length as usize {
-                        return Err(answer::too_large(bytes_max));
+                        return Err(responses::too_large(bytes_max));
                     }
                     // Charge the budget for received bytes, not announced ones: announcing costs a client nothing.
                     let came = u32::try_from(bytes.len() + data.len()).expect("it has a bound");
@@ -60,7 +60,7 @@ pub(crate) async fn read(
                     if needed > 0 {
                         let more = Arc::clone(space).acquire_many_owned(needed);
                         let more = timeout_at(deadline, more).await.ok().and_then(Result::ok);
-                        let more = more.ok_or_else(answer::overloaded)?;
+                        let more = more.ok_or_else(responses::overloaded)?;
                         match &mut held {
                             Some(held) => held.merge(more),
                             None => held = Some(more),
@@ -71,7 +71,7 @@ pub(crate) async fn read(
             }
         }
     }
-    Ok(HeldBody {
+    Ok(BufferedBody {
         bytes: bytes.freeze(),
         _space: held,
     })

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http::request::Parts;
 use http::{Method, Response};
 use hyper::body::{Body, Frame, SizeHint};
-use quorate_base::Boxed;
+use quorate_base::BoxedFuture;
 use tokio::sync::mpsc;
 
 /// Answers requests that carry no signature.
@@ -22,7 +22,7 @@ pub trait BrowserPages: Send + Sync {
         peer: SocketAddr,
         request: Parts,
         body: Bytes,
-    ) -> Boxed<'_, Response<PageBody>>;
+    ) -> BoxedFuture<'_, Response<PageBody>>;
 }
 
 /// The body of an answer.

@@ -10,29 +10,29 @@
 //! - Every buffer and wait has a bound in `FrontDoorConfig`.
 //! - An unauthenticated client cannot starve others, either by holding connections or by sending endless bodies.
 
-mod answer;
 mod backends;
 mod body;
 mod browser;
 mod config;
-mod exchange;
-mod finished;
-mod pages;
+mod connection_slots;
+mod health_and_metrics;
+mod request_handler;
 mod reset;
+mod responses;
 mod route;
 mod server;
-mod slots;
 mod test_mode;
 mod tls;
+mod uncancellable;
 
 #[cfg(test)]
 mod tests;
 
-pub use backends::{Backends, Switch};
+pub use backends::{ApiBackends, BackendSwitch};
 pub use browser::{BrowserPages, PageBody};
 pub use config::FrontDoorConfig;
-pub use pages::MetricsPage;
+pub use health_and_metrics::MetricsPage;
 pub use quorate_iam::AccessKeyRecord;
 pub use server::FrontDoor;
-pub use test_mode::{KeyReset, RESET_PATH, TestMode};
+pub use test_mode::{AccessKeyResetFn, RESET_PATH, TestMode};
 pub use tls::{CertificateError, ListenerTls};

@@ -9,9 +9,9 @@ use http::request::Parts;
 use http::{Method, StatusCode, Uri};
 use quorate_wire::error::FrontDoorError;
 
-use crate::forward::{DEFAULT, Forwarder, Outgoing};
-use crate::front_door::answer;
-use crate::front_door::backends::{Backends, Switch};
+use crate::forward::{DEFAULT, ForwardedBody, Forwarder};
+use crate::front_door::backends::{ApiBackends, BackendSwitch};
+use crate::front_door::responses;
 use crate::front_door::test_mode::{RESET_PATH, refuse_foreign_pages};
 
 /// Timeout of a test mode reset, which includes running the user's scripts.
@@ -24,11 +24,14 @@ pub(crate) fn is_reset(request: &Parts) -> bool {
 }
 
 pub(crate) async fn reset(
-    switch: &Switch,
-    backends: Arc<Backends>,
+    switch: &BackendSwitch,
+    backends: Arc<ApiBackends>,
     request: &Parts,
 ) -> Result<(), FrontDoorError> {
-    let mode = backends.test_mode.as_ref().ok_or_else(answer::no_reset)?;
+    let mode = backends
+        .test_mode
+        .as_ref()
+        .ok_or_else(responses::no_reset)?;
     refuse_foreign_pages(&request.headers)?;
     // Validate the query string: a mistyped one must not cause a full reset, which would delete other access keys' tables.
     if let Some(query) = request.uri.query() {
@@ -37,7 +40,7 @@ pub(crate) async fn reset(
             failed("A reset takes only `?key=ACCESS_KEY`, and that needs --tables-per-key.".into())
         })?;
         let done = mode.runtime.spawn(reset_key(key.into_owned())).await;
-        return done.map_err(|_| answer::not_ready())?.map_err(failed);
+        return done.map_err(|_| responses::not_ready())?.map_err(failed);
     }
     if request.uri.path() != RESET_PATH && backends.forwarder.serves(DEFAULT) {
         reset_emulator(&backends.forwarder, request.clone()).await?;
@@ -45,7 +48,7 @@ pub(crate) async fn reset(
     drop(backends);
     tokio::time::timeout(RESET_TIMEOUT, switch.reset())
         .await
-        .map_err(|_| answer::not_ready())
+        .map_err(|_| responses::not_ready())
 }
 
 /// Resets the forwarded emulator. Tries each emulator's reset URL, since the client may have called the wrong one.
@@ -54,7 +57,7 @@ async fn reset_emulator(forwarder: &Forwarder, mut request: Parts) -> Result<(),
     for path in EMULATORS_PATHS {
         request.uri = Uri::from_static(path);
         if forwarder
-            .send(None, &request, Outgoing::Whole(Bytes::new()))
+            .send(None, &request, ForwardedBody::Whole(Bytes::new()))
             .await?
             .status()
             .is_success()

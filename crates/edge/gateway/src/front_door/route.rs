@@ -9,49 +9,49 @@ use http::request::Parts;
 use http_body_util::Either;
 use hyper::body::Incoming;
 use quorate_base::{RegionName, UnixMillis};
-use quorate_iam::{AccessKey, Caller, IamError};
+use quorate_iam::{AccessKey, AuthenticatedCaller, IamError};
 use quorate_wire::access::SecureTransport;
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::protocol::Protocol;
-use quorate_wire::service::{Call, Service, Side};
-use quorate_wire::sigv4::{Scope, SignedRequest, session_token};
+use quorate_wire::service::{AwsService, LocalOrUpstream, VerifiedCall};
+use quorate_wire::sigv4::{CredentialScope, SignedRequest, session_token};
 use serde_json::Value;
 
-use crate::forward::Outgoing;
-use crate::front_door::answer;
-use crate::front_door::backends::Backends;
-use crate::front_door::body::{self, HeldBody};
-use crate::front_door::exchange::{ListenerState, Reply, reply};
-use crate::front_door::finished::{Finished, Panicked};
-use crate::front_door::slots::SlotGuard;
+use crate::forward::ForwardedBody;
+use crate::front_door::backends::ApiBackends;
+use crate::front_door::body::{self, BufferedBody};
+use crate::front_door::connection_slots::SlotGuard;
+use crate::front_door::request_handler::{ListenerState, Reply, reply};
+use crate::front_door::responses;
 use crate::front_door::test_mode::refuse_foreign_pages;
+use crate::front_door::uncancellable::{PanicError, UncancellableFuture};
 
 /// Maximum size of a forwarded body that is read for its signature. Lambda takes 50 MB of code in base64.
 const FORWARDED_BYTES_MAX: u32 = 72 << 20;
 
 pub(crate) struct ApiRequest<'a> {
     pub(crate) state: &'a ListenerState,
-    pub(crate) backends: &'a Backends,
+    pub(crate) backends: &'a ApiBackends,
     pub(crate) peer: SocketAddr,
     pub(crate) slot: &'a SlotGuard,
     pub(crate) parts: &'a Parts,
     pub(crate) target: &'a str,
     /// The signature scope that the request claims, not yet verified. It decides only how the body is read, and the format of
     /// errors.
-    pub(crate) claimed: Option<&'a Scope>,
+    pub(crate) claimed: Option<&'a CredentialScope>,
     pub(crate) id: &'a str,
 }
 
 /// A client whose request has passed authentication.
-struct Admitted {
-    scope: Scope,
+struct AuthenticatedClient {
+    scope: CredentialScope,
     region: RegionName,
-    caller: Caller,
+    caller: AuthenticatedCaller,
 }
 
 impl ApiRequest<'_> {
     pub(crate) async fn answer(&self, body: Incoming) -> Reply {
-        let refuse_unread = |error| reply(answer::closing(self.refuse(&error)));
+        let refuse_unread = |error| reply(responses::closing(self.refuse(&error)));
         if self.backends.test_mode.is_some()
             && let Err(error) = refuse_foreign_pages(&self.parts.headers)
         {
@@ -85,7 +85,7 @@ impl ApiRequest<'_> {
             Some(scope) => scope.is_object_storage(),
             None => {
                 self.backends.test_mode.is_some()
-                    && self.addressed().is_none()
+                    && self.claimed_service().is_none()
                     && self.backends.forwarder.serves("s3")
             }
         }
@@ -97,7 +97,7 @@ impl ApiRequest<'_> {
             .claimed
             .is_some_and(|scope| self.backends.forwarder.serves(&scope.service))
             && self
-                .addressed()
+                .claimed_service()
                 .is_none_or(|service| service.signing_name() == "lambda")
         {
             return FORWARDED_BYTES_MAX.clamp(config.body_bytes_max, config.bodies_bytes_max);
@@ -113,9 +113,12 @@ impl ApiRequest<'_> {
         {
             // The body is streamed because the unverified signature scope named S3. But the request is signed for another service,
             // and that signature was checked against an empty body.
-            return Err(answer::broken_body());
+            return Err(responses::broken_body());
         }
-        let _working = self.slot.work().ok_or_else(answer::too_many_connections)?;
+        let _working = self
+            .slot
+            .work()
+            .ok_or_else(responses::too_many_connections)?;
         let checked = caller
             .as_ref()
             .filter(|_| self.backends.test_mode.is_none());
@@ -124,7 +127,7 @@ impl ApiRequest<'_> {
             .state
             .verifier
             .payload(self.target, &self.parts.headers, secret)?;
-        let body = Outgoing::Streamed(body, Box::new(payload));
+        let body = ForwardedBody::Streamed(body, Box::new(payload));
         match &caller {
             Some(admitted) => {
                 self.forward(admitted, &self.call_of(admitted, Bytes::new()), body)
@@ -139,8 +142,8 @@ impl ApiRequest<'_> {
         }
     }
 
-    fn call_of(&self, admitted: &Admitted, body: Bytes) -> Call {
-        Call {
+    fn call_of(&self, admitted: &AuthenticatedClient, body: Bytes) -> VerifiedCall {
+        VerifiedCall {
             region: admitted.region.clone(),
             account: admitted.caller.key.account.clone(),
             access_key: admitted.scope.access_key.clone(),
@@ -153,15 +156,18 @@ impl ApiRequest<'_> {
         }
     }
 
-    async fn serve(&self, held: HeldBody) -> Result<Reply, FrontDoorError> {
+    async fn serve(&self, held: BufferedBody) -> Result<Reply, FrontDoorError> {
         let admitted = self.admit(&held.bytes)?;
         let scope = &admitted.scope;
         if scope.is_object_storage() {
             // The request's unverified scope named another service, but it is signed for S3, so its buffered body was never
             // verified.
-            return Err(answer::broken_body());
+            return Err(responses::broken_body());
         }
-        let _working = self.slot.work().ok_or_else(answer::too_many_connections)?;
+        let _working = self
+            .slot
+            .work()
+            .ok_or_else(responses::too_many_connections)?;
         let call = self.call_of(&admitted, held.bytes.clone());
         let forwarder = &self.backends.forwarder;
         let service = self.backends.services.get(scope.service.as_str());
@@ -169,15 +175,16 @@ impl ApiRequest<'_> {
             .filter(|_| forwarder.serves(&scope.service))
             .map(|service| service.side(&call));
         match (service, side) {
-            (None, _) | (_, Some(Side::There)) => {
+            (None, _) | (_, Some(LocalOrUpstream::There)) => {
                 // Boxed, to keep the futures of item requests small.
-                Box::pin(self.forward(&admitted, &call, Outgoing::Whole(held.bytes.clone()))).await
+                Box::pin(self.forward(&admitted, &call, ForwardedBody::Whole(held.bytes.clone())))
+                    .await
             }
-            (Some(service), None | Some(Side::Here)) => self
+            (Some(service), None | Some(LocalOrUpstream::Here)) => self
                 .call(admitted.caller, service.clone(), call, held)
                 .await
                 .map(reply),
-            (Some(service), Some(Side::Both(list))) => {
+            (Some(service), Some(LocalOrUpstream::Both(list))) => {
                 let body = call.body.clone();
                 let ours = self
                     .call(admitted.caller, service.clone(), call, held)
@@ -193,11 +200,11 @@ impl ApiRequest<'_> {
 
     async fn forward(
         &self,
-        admitted: &Admitted,
-        call: &Call,
-        body: Outgoing,
+        admitted: &AuthenticatedClient,
+        call: &VerifiedCall,
+        body: ForwardedBody,
     ) -> Result<Reply, FrontDoorError> {
-        let Backends {
+        let ApiBackends {
             gate, forwarder, ..
         } = self.backends;
         let event = gate.admit_forwarded(&admitted.caller, &admitted.scope.service, call)?;
@@ -216,15 +223,15 @@ impl ApiRequest<'_> {
         self.backends.gate.directory.find(id, token.as_deref())
     }
 
-    fn caller(&self, key: Arc<AccessKey>) -> Caller {
-        Caller {
+    fn caller(&self, key: Arc<AccessKey>) -> AuthenticatedCaller {
+        AuthenticatedCaller {
             key,
             source: Some(self.peer.ip()),
             is_secure: self.parts.extensions.get::<SecureTransport>().is_some(),
         }
     }
 
-    fn admit(&self, body: &[u8]) -> Result<Admitted, FrontDoorError> {
+    fn admit(&self, body: &[u8]) -> Result<AuthenticatedClient, FrontDoorError> {
         let admitted = self.admit_to_tests().unwrap_or_else(|| self.verify(body));
         if let (Err(error), Some(scope)) = (&admitted, self.claimed) {
             self.backends.gate.note_unauthenticated(
@@ -238,7 +245,7 @@ impl ApiRequest<'_> {
         admitted
     }
 
-    fn verify(&self, body: &[u8]) -> Result<Admitted, FrontDoorError> {
+    fn verify(&self, body: &[u8]) -> Result<AuthenticatedClient, FrontDoorError> {
         let request = SignedRequest {
             method: &self.parts.method,
             target: self.target,
@@ -258,27 +265,27 @@ impl ApiRequest<'_> {
             });
         let key = found.transpose()?;
         let scope = verified?.scope;
-        let key = key.ok_or_else(answer::internal_failure)?;
-        Ok(Admitted {
+        let key = key.ok_or_else(responses::internal_failure)?;
+        Ok(AuthenticatedClient {
             region: scope
                 .region
                 .parse()
-                .map_err(|_| answer::unknown_region(&scope.region))?,
+                .map_err(|_| responses::unknown_region(&scope.region))?,
             scope,
             caller: self.caller(key),
         })
     }
 
     /// Admits a request without a signature check. None outside test mode, and for a request that names no service.
-    fn admit_to_tests(&self) -> Option<Result<Admitted, FrontDoorError>> {
+    fn admit_to_tests(&self) -> Option<Result<AuthenticatedClient, FrontDoorError>> {
         let mode = self.backends.test_mode.as_ref()?;
         let mut scope = match self.claimed {
             Some(scope) => scope.clone(),
-            None => Scope {
+            None => CredentialScope {
                 access_key: String::new(),
                 day: String::new(),
                 region: String::new(),
-                service: self.addressed()?.signing_name().to_owned(),
+                service: self.claimed_service()?.signing_name().to_owned(),
             },
         };
         let region = mode.region(&scope.region);
@@ -297,7 +304,7 @@ impl ApiRequest<'_> {
             }
             Err(_) => AccessKey::unchecked(&scope.access_key, &mode.account),
         };
-        Some(Ok(Admitted {
+        Some(Ok(AuthenticatedClient {
             scope,
             region,
             caller: self.caller(key),
@@ -307,32 +314,32 @@ impl ApiRequest<'_> {
     /// Calls the service so that a client's disconnect does not cancel the call halfway, and a panic fails only this request.
     async fn call(
         &self,
-        caller: Caller,
-        service: Arc<dyn Service>,
-        call: Call,
-        held: HeldBody,
+        caller: AuthenticatedCaller,
+        service: Arc<dyn AwsService>,
+        call: VerifiedCall,
+        held: BufferedBody,
     ) -> Result<Response<Bytes>, FrontDoorError> {
         let gate = self.backends.gate.clone();
-        let answer = Finished::new(async move {
+        let answer = UncancellableFuture::new(async move {
             let response = gate.call(&caller, &*service, call).await;
             drop(held);
             response
         });
         match tokio::time::timeout(self.state.config.answer_timeout(), answer).await {
             Ok(Ok(response)) => Ok(response),
-            Ok(Err(Panicked)) => {
+            Ok(Err(PanicError)) => {
                 tracing::error!(
                     request_id = self.id,
                     "a service stopped in the middle of a call"
                 );
-                Err(answer::internal_failure())
+                Err(responses::internal_failure())
             }
-            Err(_) => Err(answer::no_answer()),
+            Err(_) => Err(responses::no_answer()),
         }
     }
 
     /// The service that the request claims to be for, before any verification.
-    fn addressed(&self) -> Option<&Arc<dyn Service>> {
+    fn claimed_service(&self) -> Option<&Arc<dyn AwsService>> {
         let services = &self.backends.services;
         match self.claimed {
             Some(scope) => services.get(scope.service.as_str()),
@@ -347,12 +354,12 @@ impl ApiRequest<'_> {
         let protocol = self
             .claimed
             .map(|scope| Protocol::of(&scope.service, self.target, &self.parts.headers));
-        match (self.addressed(), protocol) {
+        match (self.claimed_service(), protocol) {
             (Some(service), _) if !service.has_several_protocols() => {
                 service.refuse(self.id, error)
             }
             (_, Some(protocol)) => protocol.error(self.id, error),
-            (_, None) => answer::generic_error(self.id, error),
+            (_, None) => responses::generic_error(self.id, error),
         }
     }
 }

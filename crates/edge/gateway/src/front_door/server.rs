@@ -9,10 +9,10 @@ use std::time::Duration;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use quorate_base::Boxed;
+use quorate_base::BoxedFuture;
 use quorate_wire::access::SecureTransport;
 use quorate_wire::error::FrontDoorError;
-use quorate_wire::sigv4::Verifier;
+use quorate_wire::sigv4::SignatureVerifier;
 use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -22,11 +22,11 @@ use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::front_door::answer;
-use crate::front_door::backends::Switch;
+use crate::front_door::backends::BackendSwitch;
 use crate::front_door::config::FrontDoorConfig;
-use crate::front_door::exchange::ListenerState;
-use crate::front_door::slots::{ConnectionSlots, SlotGuard};
+use crate::front_door::connection_slots::{ConnectionSlots, SlotGuard};
+use crate::front_door::request_handler::ListenerState;
+use crate::front_door::responses;
 use crate::front_door::tls::{self, ListenerTls};
 
 /// Backoff after `accept` fails, as when file descriptors run out.
@@ -55,7 +55,10 @@ impl FrontDoor {
     ///
     /// # Errors
     /// `InvalidInput` when the settings contradict each other; whatever `bind` says.
-    pub async fn bind(config: FrontDoorConfig, switch: Arc<Switch>) -> io::Result<FrontDoor> {
+    pub async fn bind(
+        config: FrontDoorConfig,
+        switch: Arc<BackendSwitch>,
+    ) -> io::Result<FrontDoor> {
         let invalid = |why| io::Error::new(io::ErrorKind::InvalidInput, why);
         config.validate().map_err(invalid)?;
         let listener = TcpListener::bind(config.listen).await?;
@@ -63,7 +66,7 @@ impl FrontDoor {
         let state = ListenerState {
             config,
             switch,
-            verifier: Verifier::default(),
+            verifier: SignatureVerifier::default(),
             bodies,
         };
         Ok(FrontDoor {
@@ -95,7 +98,7 @@ impl FrontDoor {
     }
 
     /// Serves until `shutdown`, then gives in-flight requests a bounded time to finish.
-    pub fn run(self, shutdown: CancellationToken) -> Boxed<'static, ()> {
+    pub fn run(self, shutdown: CancellationToken) -> BoxedFuture<'static, ()> {
         Box::pin(self.accept(shutdown))
     }
 
@@ -127,7 +130,7 @@ impl FrontDoor {
                                 if let Some(stream) =
                                     open(stream, peer, &tls, REFUSAL_TIMEOUT).await
                                 {
-                                    refuse(stream, &answer::too_many_connections()).await;
+                                    refuse(stream, &responses::too_many_connections()).await;
                                 }
                                 drop(held);
                             });
@@ -140,7 +143,7 @@ impl FrontDoor {
                         let slot = Arc::new(slot);
                         tokio::select! {
                             () = serve(state, &tls, stream, peer, Arc::clone(&slot), shutdown) => {}
-                            () = slot.is_needed() => {
+                            () = slot.wait_for_eviction() => {
                                 tracing::debug!(%peer, "an idle connection is closed to admit another");
                             }
                         }
@@ -181,7 +184,7 @@ async fn accept_second(
 }
 
 /// A connection with plain HTTP on the left, or with TLS on the right.
-type Transport = Either<TcpStream, Box<tokio_rustls::server::TlsStream<TcpStream>>>;
+type HttpStream = Either<TcpStream, Box<tokio_rustls::server::TlsStream<TcpStream>>>;
 
 /// Waits for a client's first byte, and then for its handshake if it begins one. None if either does not come in time.
 async fn open(
@@ -189,7 +192,7 @@ async fn open(
     peer: SocketAddr,
     tls: &ListenerTls,
     within: Duration,
-) -> Option<Transport> {
+) -> Option<HttpStream> {
     let opened = async {
         // Peek, because a socket may be reported readable without any data.
         let mut byte = [0];
@@ -272,14 +275,14 @@ async fn serve(
     if error.is_timeout() && !parts.read_buf.is_empty() {
         // Report a timeout in the middle of the headers, where the HTTP library would only close. Idle keep-alive connections are
         // closed silently.
-        refuse(parts.io.into_inner(), &answer::too_slow("headers")).await;
+        refuse(parts.io.into_inner(), &responses::too_slow("headers")).await;
     }
 }
 
 /// Sends an HTTP error response, and closes the connection. The client's input is drained first, because a TCP reset could
 /// otherwise discard the response.
-async fn refuse(mut stream: Transport, why: &FrontDoorError) {
-    let body = answer::generic_error("-", why).into_body();
+async fn refuse(mut stream: HttpStream, why: &FrontDoorError) {
+    let body = responses::generic_error("-", why).into_body();
     let head = format!(
         "HTTP/1.1 {}\r\ncontent-type: text/xml\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
         why.status,

@@ -21,12 +21,12 @@ pub struct TestMode {
     /// The runtime on which test mode's requests run, so that a reset ends them and all tasks that they have started.
     pub runtime: Handle,
     /// The callback that deletes one access key's DynamoDB tables. Set only if each access key has tables of its own.
-    pub reset_key: Option<KeyReset>,
+    pub reset_key: Option<AccessKeyResetFn>,
 }
 
 /// Removes the tables of one access key.
-pub type KeyReset =
-    Box<dyn Fn(String) -> quorate_base::Boxed<'static, Result<(), String>> + Send + Sync>;
+pub type AccessKeyResetFn =
+    Box<dyn Fn(String) -> quorate_base::BoxedFuture<'static, Result<(), String>> + Send + Sync>;
 
 impl TestMode {
     pub(crate) fn region(&self, requested: &str) -> RegionName {

@@ -9,23 +9,23 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode};
 use quorate_base::{AccountId, UnixMillis};
 use quorate_control::{Catalog, Txn};
-use quorate_iam::{AccessKeyRecord, Enforcement, Gate};
+use quorate_iam::{AccessKeyRecord, Authorizer, PolicyEnforcement};
 use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::{Answer, Call, Service};
-use quorate_wire::sigv4::{RequestTime, Scope, Secret, SignedRequest, sign};
+use quorate_wire::service::{ApiResponseFuture, AwsService, VerifiedCall};
+use quorate_wire::sigv4::{CredentialScope, RequestTime, SecretAccessKey, SignedRequest, sign};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::{Backends, FrontDoor, FrontDoorConfig, MetricsPage, Switch};
+use super::{ApiBackends, BackendSwitch, FrontDoor, FrontDoorConfig, MetricsPage};
 use crate::forward::Forwarder;
 
 const SECRET: &str = "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY";
 const DEADLINE: Duration = Duration::from_secs(20);
 
-async fn gate() -> Arc<Gate> {
+async fn gate() -> Arc<Authorizer> {
     let key = AccessKeyRecord {
         secret: SECRET.into(),
         account: AccountId::default(),
@@ -36,22 +36,22 @@ async fn gate() -> Arc<Gate> {
         .commit(Txn::new().insert("AKIDEXAMPLE", &key))
         .await
         .unwrap();
-    Gate::start(
+    Authorizer::start(
         vec![("us-east-1".parse().unwrap(), catalog)],
-        Enforcement::Enforce,
+        PolicyEnforcement::Enforce,
         false,
         None,
     )
 }
 
 #[derive(Default)]
-struct Echo {
+struct EchoService {
     calls: AtomicUsize,
     entered: Notify,
     leave: Notify,
 }
 
-impl Service for Echo {
+impl AwsService for EchoService {
     fn signing_name(&self) -> &'static str {
         "rds"
     }
@@ -60,7 +60,7 @@ impl Service for Echo {
         headers.contains_key("x-echo")
     }
 
-    fn call(&self, call: Call) -> Answer<'_> {
+    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
         self.calls.fetch_add(1, Ordering::Relaxed);
         Box::pin(async move {
             match call.target.as_str() {
@@ -83,9 +83,9 @@ impl Service for Echo {
     }
 }
 
-struct Page;
+struct FakeMetricsPage;
 
-impl MetricsPage for Page {
+impl MetricsPage for FakeMetricsPage {
     fn render(&self) -> String {
         String::from("quorate_up 1\n")
     }
@@ -93,7 +93,7 @@ impl MetricsPage for Page {
 
 struct TestListener {
     at: SocketAddr,
-    echo: Arc<Echo>,
+    echo: Arc<EchoService>,
     stop: CancellationToken,
     ended: tokio::task::JoinHandle<()>,
 }
@@ -104,12 +104,12 @@ async fn start_listener(change: impl FnOnce(&mut FrontDoorConfig)) -> TestListen
         ..FrontDoorConfig::default()
     };
     change(&mut config);
-    let echo = Arc::new(Echo::default());
-    let services = [Arc::clone(&echo) as Arc<dyn Service>];
+    let echo = Arc::new(EchoService::default());
+    let services = [Arc::clone(&echo) as Arc<dyn AwsService>];
     let forwarder = Forwarder::new(Default::default(), &AccountId::default());
-    let mut backends = Backends::new(services, gate().await, Arc::new(forwarder));
-    backends.metrics = Some(Arc::new(Page));
-    let switch = Arc::new(Switch::default());
+    let mut backends = ApiBackends::new(services, gate().await, Arc::new(forwarder));
+    backends.metrics = Some(Arc::new(FakeMetricsPage));
+    let switch = Arc::new(BackendSwitch::default());
     switch.connect(backends);
     switch.set_ready();
     let listener = FrontDoor::bind(config, switch).await.unwrap();
@@ -137,13 +137,13 @@ fn signed(service: &str, target: &str, body: &str) -> String {
         headers: &headers,
         body: body.as_bytes(),
     };
-    let scope = Scope {
+    let scope = CredentialScope {
         access_key: String::from("AKIDEXAMPLE"),
         day: date[..8].to_owned(),
         region: String::from("us-east-1"),
         service: service.to_owned(),
     };
-    let authorization = sign(&request, &scope, at, &Secret::new(SECRET)).unwrap();
+    let authorization = sign(&request, &scope, at, &SecretAccessKey::new(SECRET)).unwrap();
     format!(
         "POST {target} HTTP/1.1\r\nhost: localhost\r\nx-amz-date: {date}\r\nauthorization: \
          {authorization}\r\ncontent-length: {}\r\n\r\n{body}",

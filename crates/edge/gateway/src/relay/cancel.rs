@@ -6,7 +6,7 @@
 use std::net::SocketAddr;
 
 use quorate_base::RegionName;
-use quorate_control::Boxed;
+use quorate_control::BoxedFuture;
 
 /// The maximum size of a PostgreSQL cancel request: length, code, process id, and a key of four bytes, or of up to 256 from
 /// protocol 3.2 on (PostgreSQL, "Message Formats", `CancelRequest`).
@@ -26,12 +26,12 @@ pub trait CancelHandler: Send + Sync {
         region: &'a RegionName,
         target: SocketAddr,
         packet: Vec<u8>,
-    ) -> Boxed<'a, ()>;
+    ) -> BoxedFuture<'a, ()>;
 }
 
 /// The classification of a connection's first bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Opening {
+pub(crate) enum FirstPacketKind {
     /// Too few bytes have arrived to tell.
     Unclear,
     /// An ordinary database session.
@@ -42,29 +42,29 @@ pub(crate) enum Opening {
 
 /// Classifies a connection's first bytes as a PostgreSQL cancel request or a session. The first byte that fits no cancel request
 /// means a session.
-pub(crate) fn classify(first: &[u8]) -> Opening {
+pub(crate) fn classify(first: &[u8]) -> FirstPacketKind {
     let (length, rest) = first.split_at(first.len().min(4));
     let seen = rest.len().min(CANCEL_CODE.len());
     if rest[..seen] != CANCEL_CODE[..seen] {
-        return Opening::Session;
+        return FirstPacketKind::Session;
     }
     let Some(length) = length.first_chunk::<4>() else {
         // A cancel request is shorter than 65,536 bytes, so its length begins with two zero bytes. A direct TLS handshake, for
         // example, does not.
         let is_short = length.iter().take(2).all(|byte| *byte == 0);
         return if is_short {
-            Opening::Unclear
+            FirstPacketKind::Unclear
         } else {
-            Opening::Session
+            FirstPacketKind::Session
         };
     };
     let length = u32::from_be_bytes(*length) as usize;
     if !(CANCEL_BYTES_MIN..=CANCEL_BYTES_MAX).contains(&length) || first.len() > length {
-        Opening::Session
+        FirstPacketKind::Session
     } else if first.len() == length {
-        Opening::Cancel
+        FirstPacketKind::Cancel
     } else {
-        Opening::Unclear
+        FirstPacketKind::Unclear
     }
 }
 
@@ -80,24 +80,24 @@ mod tests {
             let mut packet = u32::try_from(length).unwrap().to_be_bytes().to_vec();
             packet.extend(CANCEL_CODE);
             packet.resize(length, 7);
-            assert_eq!(classify(&packet), Opening::Cancel);
+            assert_eq!(classify(&packet), FirstPacketKind::Cancel);
             for seen in 0..length {
-                assert_eq!(classify(&packet[..seen]), Opening::Unclear);
+                assert_eq!(classify(&packet[..seen]), FirstPacketKind::Unclear);
             }
             packet.push(7);
-            assert_eq!(classify(&packet), Opening::Session);
+            assert_eq!(classify(&packet), FirstPacketKind::Session);
         }
     }
 
     #[test]
     fn other_openings_are_sessions_as_soon_as_they_differ() {
         let ssl_request = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
-        assert_eq!(classify(&ssl_request), Opening::Session);
-        assert_eq!(classify(&ssl_request[..4]), Opening::Session);
+        assert_eq!(classify(&ssl_request), FirstPacketKind::Session);
+        assert_eq!(classify(&ssl_request[..4]), FirstPacketKind::Session);
         let startup = [0, 0, 0, 84, 0, 3, 0, 0];
-        assert_eq!(classify(&startup[..4]), Opening::Unclear);
-        assert_eq!(classify(&startup[..5]), Opening::Session);
+        assert_eq!(classify(&startup[..4]), FirstPacketKind::Unclear);
+        assert_eq!(classify(&startup[..5]), FirstPacketKind::Session);
         let direct_tls = [0x16];
-        assert_eq!(classify(&direct_tls), Opening::Session);
+        assert_eq!(classify(&direct_tls), FirstPacketKind::Session);
     }
 }

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use quorate_control::EndpointAddress;
-use quorate_network::ExposingServices;
+use quorate_network::ServicesWithEndpoints;
 
 /// Settings of the relays.
 #[derive(Clone)]
@@ -14,7 +14,7 @@ pub struct RelayConfig {
     /// Further IP addresses, for endpoints whose port is already taken at the shared address.
     pub own_addresses: Vec<IpAddr>,
     /// The services whose records name security groups.
-    pub services: ExposingServices,
+    pub services: ServicesWithEndpoints,
     /// Whether the regions' DNS zones are delegated to the gateways, so that the API always reports names.
     pub is_delegated: bool,
     /// Whether the gateway runs in a container. Endpoints then listen on all addresses, and take only ports of the range that the
@@ -60,7 +60,7 @@ impl Default for RelayConfig {
         RelayConfig {
             address: IpAddr::V4(Ipv4Addr::LOCALHOST),
             own_addresses: Vec::new(),
-            services: ExposingServices::default(),
+            services: ServicesWithEndpoints::default(),
             is_delegated: false,
             published: false,
             port_first: 15_432,

@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpStream as StdStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_cache_front::memcached::{self, Nodes};
+use quorate_cache_front::memcached::{self, DiscoveryNodes};
 use quorate_control::EndpointProtocol;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -13,10 +13,10 @@ use tokio::net::TcpStream;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::relay::cancel::{CANCEL_BYTES_MAX, Opening, classify};
+use crate::relay::cancel::{CANCEL_BYTES_MAX, FirstPacketKind, classify};
 use crate::relay::config::RelayConfig;
-use crate::relay::pump::{First, pump};
-use crate::relay::slot::{Membership, Slot};
+use crate::relay::copy_loop::{FirstToClose, pump};
+use crate::relay::endpoint_connections::{ConnectionRegistration, EndpointConnections};
 use crate::relay::state::EndpointState;
 use crate::relay::stats::add;
 
@@ -25,7 +25,7 @@ const KEEPALIVE_RETRIES: u32 = 3;
 const WAKE_EVERY: Duration = Duration::from_secs(1);
 
 /// Relays one client's connection, on a relay thread. `me` is the abort handle of this task.
-pub(crate) async fn carry(
+pub(crate) async fn relay_connection(
     line: Arc<EndpointState>,
     client: StdStream,
     peer: SocketAddr,
@@ -66,7 +66,7 @@ async fn carry_inner(
         add(&line.shared.stats.wait_timeouts);
         return Ok(());
     };
-    let Some(Opened {
+    let Some(RelayedStreams {
         mut backend,
         first,
         membership,
@@ -80,28 +80,28 @@ async fn carry_inner(
     let ended = match line.protocol {
         EndpointProtocol::Memcached => {
             let nodes = || {
-                line.slot.cluster().map(|cluster| Nodes {
+                line.slot.cluster().map(|cluster| DiscoveryNodes {
                     version: cluster.version,
                     addresses: cluster.nodes,
                     names: cluster.names,
                 })
             };
-            return memcached::carry(client, backend, nodes, counts).await;
+            return memcached::relay(client, backend, nodes, counts).await;
         }
         _ => pump(&mut client, &mut backend, counts.0, counts.1).await,
     };
-    if !matches!(ended, Ok(First::Client)) {
+    if !matches!(ended, Ok(FirstToClose::Client)) {
         membership.target_left();
     }
     ended.map(drop)
 }
 
 /// A relayed connection once both its client side and its database server side are established.
-struct Opened<'a> {
+struct RelayedStreams<'a> {
     backend: TcpStream,
     /// The bytes already read from the client, and not yet sent to the database server.
     first: Vec<u8>,
-    membership: Membership<'a>,
+    membership: ConnectionRegistration<'a>,
 }
 
 /// Reads the client's first bytes while connecting to the target. None if the client disconnected, or sent a cancel request,
@@ -110,12 +110,12 @@ async fn open<'a>(
     line: &'a Arc<EndpointState>,
     client: &mut TcpStream,
     me: &AbortHandle,
-) -> io::Result<Option<Opened<'a>>> {
+) -> io::Result<Option<RelayedStreams<'a>>> {
     let mut first = [0; CANCEL_BYTES_MAX];
     let mut seen = 0;
     let mut opening = match line.protocol {
-        EndpointProtocol::Postgres => Opening::Unclear,
-        EndpointProtocol::Opaque | EndpointProtocol::Memcached => Opening::Session,
+        EndpointProtocol::Postgres => FirstPacketKind::Unclear,
+        EndpointProtocol::Opaque | EndpointProtocol::Memcached => FirstPacketKind::Session,
     };
     let config = &line.shared.config;
     let first_byte = tokio::time::sleep(Duration::from_millis(config.first_byte_ms));
@@ -124,21 +124,21 @@ async fn open<'a>(
     tokio::pin!(connecting);
     let mut connected = None;
     loop {
-        if opening == Opening::Cancel {
+        if opening == FirstPacketKind::Cancel {
             hand_on_cancel(line, &first[..seen]);
             return Ok(None);
         }
-        if opening == Opening::Session
+        if opening == FirstPacketKind::Session
             && let Some((backend, membership)) = connected.take()
         {
-            return Ok(Some(Opened {
+            return Ok(Some(RelayedStreams {
                 backend,
                 first: first[..seen].to_vec(),
                 membership,
             }));
         }
         tokio::select! {
-            read = client.read(&mut first[seen..]), if opening == Opening::Unclear => {
+            read = client.read(&mut first[seen..]), if opening == FirstPacketKind::Unclear => {
                 let read = read?;
                 if read == 0 {
                     return Ok(None);
@@ -146,7 +146,7 @@ async fn open<'a>(
                 seen += read;
                 opening = classify(&first[..seen]);
             }
-            () = &mut first_byte, if opening == Opening::Unclear && seen == 0 => {
+            () = &mut first_byte, if opening == FirstPacketKind::Unclear && seen == 0 => {
                 add(&line.shared.stats.wait_timeouts);
                 return Ok(None);
             }
@@ -159,9 +159,9 @@ async fn open<'a>(
 async fn connect<'a>(
     line: &'a Arc<EndpointState>,
     me: &AbortHandle,
-) -> (TcpStream, Membership<'a>) {
+) -> (TcpStream, ConnectionRegistration<'a>) {
     let config = &line.shared.config;
-    let slot: &'a Slot = &line.slot;
+    let slot: &'a EndpointConnections = &line.slot;
     let mut targets = slot.subscribe();
     let mut waited = false;
     loop {
@@ -174,7 +174,7 @@ async fn connect<'a>(
             // ended.
             let is_ready = match line.protocol {
                 EndpointProtocol::Postgres => {
-                    let holds = timeout(limit, slot.readiness.holds(address)).await;
+                    let holds = timeout(limit, slot.readiness.accepts_sessions(address)).await;
                     matches!(holds, Ok(Ok(true)))
                 }
                 EndpointProtocol::Opaque | EndpointProtocol::Memcached => true,
@@ -199,7 +199,7 @@ async fn connect<'a>(
             }
             None => {
                 if let Some(address) = address {
-                    slot.readiness.doubt(address);
+                    slot.readiness.invalidate(address);
                 }
                 if !waited {
                     waited = true;

@@ -12,10 +12,10 @@ use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use crate::relay::connection::carry;
-use crate::relay::direct::lead;
-use crate::relay::filter::Client;
+use crate::relay::connection::relay_connection;
+use crate::relay::kernel_steering::steer;
 use crate::relay::ports::{bind, bind_floating};
+use crate::relay::source_filter::ConnectionAddresses;
 use crate::relay::state::EndpointState;
 use crate::relay::stats::add;
 
@@ -36,7 +36,7 @@ pub(crate) async fn listen(line: Arc<EndpointState>, reserved: Option<StdListene
         Some(listener) => listener,
         None => tokio::select! {
             () = line.slot.gone.cancelled() => return,
-            listener = bind_at_last(&line) => listener,
+            listener = bind_with_retries(&line) => listener,
         },
     };
     line.listening.store(true, Ordering::Relaxed);
@@ -50,7 +50,7 @@ pub(crate) async fn listen(line: Arc<EndpointState>, reserved: Option<StdListene
             }
             line.listening.store(false, Ordering::Relaxed);
         },
-        lead(&line),
+        steer(&line),
     );
 }
 
@@ -58,7 +58,7 @@ async fn take_all(line: &Arc<EndpointState>, listener: &TcpListener) {
     loop {
         match listener.accept().await {
             Ok((client, peer)) => {
-                if line.leads.load(Ordering::Relaxed) {
+                if line.is_steered.load(Ordering::Relaxed) {
                     line.wakeup.notify_one();
                 }
                 if let Err(error) = hand_over(line, client, peer) {
@@ -77,7 +77,7 @@ async fn take_all(line: &Arc<EndpointState>, listener: &TcpListener) {
 const WARN_AFTER_TRIES: u32 = 3;
 
 /// Binds the endpoint's address, retrying with backoff while it is in use.
-async fn bind_at_last(line: &EndpointState) -> TcpListener {
+async fn bind_with_retries(line: &EndpointState) -> TcpListener {
     let config = &line.shared.config;
     let mut backoff = Backoff::new(BIND_PAUSE, Duration::from_millis(config.bind_pause_max_ms));
     let mut tries = 0_u32;
@@ -114,7 +114,7 @@ async fn bind_at_last(line: &EndpointState) -> TcpListener {
 fn hand_over(line: &Arc<EndpointState>, client: TcpStream, peer: SocketAddr) -> io::Result<()> {
     let shared = &line.shared;
     let config = &shared.config;
-    let ends = Client {
+    let ends = ConnectionAddresses {
         at: line.at,
         peer: peer.ip(),
         local: client.local_addr()?.ip(),
@@ -149,7 +149,7 @@ fn hand_over(line: &Arc<EndpointState>, client: TcpStream, peer: SocketAddr) -> 
     add(&shared.stats.opened);
     add(&shared.stats.open);
     shared.files.fetch_add(files, Ordering::Relaxed);
-    let open = Open {
+    let open = OpenConnectionGuard {
         files,
         line: Arc::clone(line),
         _place: place,
@@ -159,7 +159,7 @@ fn hand_over(line: &Arc<EndpointState>, client: TcpStream, peer: SocketAddr) -> 
         // Move the connection counter's guard into the task, so that it is released however the task ends.
         let open = open;
         if let Ok((me, Some(_registration))) = receiver.await {
-            carry(Arc::clone(&open.line), client, peer, me).await;
+            relay_connection(Arc::clone(&open.line), client, peer, me).await;
         }
     });
     // This send cannot fail: the task waits for its own abort handle before it does anything.
@@ -183,13 +183,13 @@ fn refusal(protocol: EndpointProtocol) -> &'static [u8] {
 }
 
 /// A guard that counts a client's connection to an endpoint as open, until it is dropped.
-struct Open {
+struct OpenConnectionGuard {
     files: usize,
     line: Arc<EndpointState>,
     _place: OwnedSemaphorePermit,
 }
 
-impl Drop for Open {
+impl Drop for OpenConnectionGuard {
     fn drop(&mut self) {
         let open = &self.line.shared.stats.open;
         open.fetch_sub(1, Ordering::Relaxed);

@@ -17,29 +17,29 @@
 //! - No wait for a target is longer than `RelayConfig::wait_ms`.
 
 mod cancel;
+mod catalog_sync;
 mod config;
 mod connection;
-mod direct;
-mod filter;
-mod follow;
-mod lanes;
+mod copy_loop;
+mod dns_zones;
+mod endpoint_connections;
+mod kernel_steering;
 mod listen;
+mod local_endpoints;
 mod ports;
-mod pump;
 mod readiness;
-mod slot;
+mod source_filter;
 mod state;
 mod stats;
-mod terminator;
-mod zone;
+mod threads;
 
 #[cfg(test)]
 mod tests;
 
 pub use cancel::CancelHandler;
 pub use config::RelayConfig;
+pub(crate) use dns_zones::{DnsTarget, DnsZones, name_server};
+pub use local_endpoints::LocalEndpointServer;
 pub use ports::bind_floating;
 pub use state::Relay;
-pub use stats::{EndpointReport, RelayStats, RelayStatsRead};
-pub use terminator::Terminator;
-pub(crate) use zone::{Host, Zones, name_server};
+pub use stats::{EndpointReport, RelayStats, RelayStatsSnapshot};

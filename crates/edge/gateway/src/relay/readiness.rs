@@ -25,27 +25,27 @@ const ANSWER_BYTES_MAX: usize = 1024;
 
 /// When servers were last known to let clients in.
 #[derive(Default)]
-pub(crate) struct Readiness {
+pub(crate) struct ServerReadiness {
     known: Mutex<HashMap<SocketAddr, Instant>>,
 }
 
-impl Readiness {
+impl ServerReadiness {
     fn known(&self) -> std::sync::MutexGuard<'_, HashMap<SocketAddr, Instant>> {
         self.known.lock().expect("no holder of the lock panics")
     }
 
     /// Invalidates a database server's cached readiness, because it may have stopped or restarted.
-    pub(crate) fn doubt(&self, target: SocketAddr) {
+    pub(crate) fn invalidate(&self, target: SocketAddr) {
         self.known().remove(&target);
     }
 
     /// Whether the target accepts sessions. Probes it unless a recent success is cached.
-    pub(crate) async fn holds(&self, target: SocketAddr) -> io::Result<bool> {
+    pub(crate) async fn accepts_sessions(&self, target: SocketAddr) -> io::Result<bool> {
         let known = self.known().get(&target).copied();
         if known.is_some_and(|at| at.elapsed() < HOLDS) {
             return Ok(true);
         }
-        let lets_in = asks(target).await?;
+        let lets_in = probe_server(target).await?;
         if lets_in {
             self.known().insert(target, Instant::now());
         }
@@ -54,7 +54,7 @@ impl Readiness {
 }
 
 /// Probes a server. Any response other than "cannot connect now" means that it is up.
-async fn asks(target: SocketAddr) -> io::Result<bool> {
+async fn probe_server(target: SocketAddr) -> io::Result<bool> {
     let mut stream = TcpStream::connect(target).await?;
     stream.write_all(GREETING).await?;
     let mut answer = Vec::with_capacity(ANSWER_BYTES_MAX);
@@ -109,17 +109,23 @@ mod tests {
         let starting = b"E\0\0\0\x24SFATAL\0VFATAL\0C57P03\0Mstarting\0\0";
         let refuses = b"E\0\0\0\x1eSFATAL\0VFATAL\0C28000\0Mno\0\0";
         let address = server(vec![starting, b"", b"R\0\0\0\x17", refuses]).await;
-        let readiness = Readiness::default();
-        assert!(!readiness.holds(address).await.unwrap(), "it starts");
-        assert!(!readiness.holds(address).await.unwrap(), "it hung up");
-        assert!(readiness.holds(address).await.unwrap());
+        let readiness = ServerReadiness::default();
         assert!(
-            readiness.holds(address).await.unwrap(),
+            !readiness.accepts_sessions(address).await.unwrap(),
+            "it starts"
+        );
+        assert!(
+            !readiness.accepts_sessions(address).await.unwrap(),
+            "it hung up"
+        );
+        assert!(readiness.accepts_sessions(address).await.unwrap());
+        assert!(
+            readiness.accepts_sessions(address).await.unwrap(),
             "known, and not asked again"
         );
-        readiness.doubt(address);
+        readiness.invalidate(address);
         assert!(
-            readiness.holds(address).await.unwrap(),
+            readiness.accepts_sessions(address).await.unwrap(),
             "a refusal is for the client"
         );
     }

@@ -10,42 +10,42 @@ use std::time::Duration;
 
 use quorate_base::RegionName;
 use quorate_control::{
-    EndpointAddress, EndpointPorts, EndpointProtocol, View, configuration_alias, endpoint_name,
+    EndpointAddress, EndpointAllocator, EndpointProtocol, View, configuration_alias, endpoint_name,
 };
 use quorate_steering::Steering;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore, broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::terminator::Terminator;
+use super::local_endpoints::LocalEndpointServer;
 use crate::relay::cancel::CancelHandler;
 use crate::relay::config::RelayConfig;
-use crate::relay::filter::SourceFilter;
-use crate::relay::lanes::Lanes;
-use crate::relay::ports::{FLOATING_RESERVATION, Reservations};
-use crate::relay::slot::Slot;
-use crate::relay::stats::{EndpointReport, RelayStats, RelayStatsRead};
-use crate::relay::zone::{RegionNames, Zones};
+use crate::relay::dns_zones::{DnsZones, RegionDnsInputs};
+use crate::relay::endpoint_connections::EndpointConnections;
+use crate::relay::ports::{FLOATING_RESERVATION, PortReservations};
+use crate::relay::source_filter::SourceFilter;
+use crate::relay::stats::{EndpointReport, RelayStats, RelayStatsSnapshot};
+use crate::relay::threads::RelayThreads;
 
 /// The capacity of the channel that reports client connections to an endpoint without a server. A lost report is repeated.
 const WAKEUPS_MAX: usize = 1_024;
 
 /// The state that all of the relay's endpoints share.
-pub(crate) struct Shared {
+pub(crate) struct RelayState {
     pub(crate) config: RelayConfig,
     pub(crate) stats: RelayStats,
     /// The file descriptors that the open connections use.
     pub(crate) files: AtomicUsize,
-    pub(crate) lanes: Lanes,
+    pub(crate) lanes: RelayThreads,
     /// The Tokio runtime on which the relay was started. It runs listeners and cancel requests.
     pub(crate) control: Handle,
     pub(crate) cancels: Option<Arc<dyn CancelHandler>>,
     /// The kernel's connection steering; none if it is unsupported or disabled.
     pub(crate) steering: Option<Steering>,
-    pub(super) reservations: Reservations,
-    terminator: Mutex<Option<Arc<dyn Terminator>>>,
+    pub(super) reservations: PortReservations,
+    terminator: Mutex<Option<Arc<dyn LocalEndpointServer>>>,
     lines: Mutex<BTreeMap<(RegionName, String), Arc<EndpointState>>>,
-    regions: Mutex<BTreeMap<RegionName, (Arc<SourceFilter>, RegionNames)>>,
+    regions: Mutex<BTreeMap<RegionName, (Arc<SourceFilter>, RegionDnsInputs)>>,
     /// A counter that is incremented whenever an endpoint is added, removed or moved, or its name leads elsewhere.
     pub(super) changes: watch::Sender<u64>,
     /// Broadcasts the endpoints at which a client is waiting because no database serves them.
@@ -61,15 +61,15 @@ pub(crate) struct EndpointState {
     pub(crate) id: String,
     pub(crate) at: EndpointAddress,
     pub(crate) protocol: EndpointProtocol,
-    pub(crate) slot: Slot,
+    pub(crate) slot: EndpointConnections,
     pub(crate) listening: AtomicBool,
     /// Whether the kernel steered connections straight to the database, bypassing the relay.
-    pub(crate) leads: AtomicBool,
+    pub(crate) is_steered: AtomicBool,
     /// Notified of each connection that reaches the relay, although the kernel should steer it straight to the database.
     pub(crate) wakeup: Notify,
     pub(crate) places: Arc<Semaphore>,
     pub(crate) filter: Arc<SourceFilter>,
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<RelayState>,
 }
 
 impl EndpointState {
@@ -83,7 +83,7 @@ impl EndpointState {
 /// A cheaply cloned handle to a gateway's TCP relays for database endpoints. They stop when their cancellation token fires.
 #[derive(Clone)]
 pub struct Relay {
-    shared: Arc<Shared>,
+    shared: Arc<RelayState>,
 }
 
 impl Relay {
@@ -103,9 +103,9 @@ impl Relay {
         let invalid = |why| io::Error::new(io::ErrorKind::InvalidInput, why);
         config.validate().map_err(invalid)?;
         let cores = available_parallelism().map_or(1, std::num::NonZero::get);
-        let lanes = Lanes::start(config.lanes_on(cores), &shutdown)?;
+        let lanes = RelayThreads::start(config.lanes_on(cores), &shutdown)?;
         let steering = if config.direct { steering() } else { None };
-        let shared = Shared {
+        let shared = RelayState {
             steering,
             config,
             stats: RelayStats::default(),
@@ -113,7 +113,7 @@ impl Relay {
             lanes,
             control: Handle::current(),
             cancels,
-            reservations: Reservations::default(),
+            reservations: PortReservations::default(),
             lines: Mutex::default(),
             regions: Mutex::default(),
             terminator: Mutex::default(),
@@ -163,9 +163,9 @@ impl Relay {
     }
 
     /// The names that the gateway's DNS server answers for.
-    pub(crate) fn zones(&self) -> Zones {
+    pub(crate) fn zones(&self) -> DnsZones {
         let own = self.shared.config.address;
-        let mut zones = Zones::default();
+        let mut zones = DnsZones::default();
         let lines: Vec<_> = self.shared.lines().values().cloned().collect();
         for (region, (_, names)) in self.shared.regions().iter() {
             names.add_own(&mut zones, region, own);
@@ -221,7 +221,7 @@ impl Relay {
     }
 
     /// Registers the handler for endpoints that the gateway serves itself, such as DB proxies. Call it before `follow`.
-    pub fn set_terminator(&self, terminator: Arc<dyn Terminator>) {
+    pub fn set_terminator(&self, terminator: Arc<dyn LocalEndpointServer>) {
         *self.shared.terminator() = Some(terminator);
     }
 
@@ -264,7 +264,7 @@ impl Relay {
 
     /// The counters of all endpoints together.
     #[must_use]
-    pub fn stats(&self) -> RelayStatsRead {
+    pub fn stats(&self) -> RelayStatsSnapshot {
         self.shared.stats.read()
     }
 
@@ -296,7 +296,7 @@ fn steering() -> Option<Steering> {
     started.ok()
 }
 
-impl EndpointPorts for Relay {
+impl EndpointAllocator for Relay {
     fn reserve(&self, wanted: EndpointAddress) -> Option<EndpointAddress> {
         let shared = &self.shared;
         let owned: BTreeSet<EndpointAddress> =
@@ -315,8 +315,10 @@ impl EndpointPorts for Relay {
     }
 }
 
-impl Shared {
-    pub(crate) fn terminator(&self) -> std::sync::MutexGuard<'_, Option<Arc<dyn Terminator>>> {
+impl RelayState {
+    pub(crate) fn terminator(
+        &self,
+    ) -> std::sync::MutexGuard<'_, Option<Arc<dyn LocalEndpointServer>>> {
         self.terminator
             .lock()
             .expect("no holder of the lock panics")
@@ -330,7 +332,7 @@ impl Shared {
 
     pub(super) fn regions(
         &self,
-    ) -> std::sync::MutexGuard<'_, BTreeMap<RegionName, (Arc<SourceFilter>, RegionNames)>> {
+    ) -> std::sync::MutexGuard<'_, BTreeMap<RegionName, (Arc<SourceFilter>, RegionDnsInputs)>> {
         self.regions.lock().expect("no holder of the lock panics")
     }
 }

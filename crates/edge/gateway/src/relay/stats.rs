@@ -21,7 +21,7 @@ pub struct RelayStats {
 
 /// A snapshot of the relays' counters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct RelayStatsRead {
+pub struct RelayStatsSnapshot {
     /// The number of client connections that the relay has accepted since it started.
     pub opened: u64,
     /// The number of client connections that are open, over all endpoints.
@@ -45,9 +45,9 @@ pub struct RelayStatsRead {
 impl RelayStats {
     /// Reads all counters; each is exact, but they are not read atomically.
     #[must_use]
-    pub fn read(&self) -> RelayStatsRead {
+    pub fn read(&self) -> RelayStatsSnapshot {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        RelayStatsRead {
+        RelayStatsSnapshot {
             opened: get(&self.opened),
             open: get(&self.open),
             to_target_bytes: get(&self.to_target_bytes),

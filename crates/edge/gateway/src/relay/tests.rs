@@ -2,7 +2,7 @@
 
 mod ports;
 
-mod bounds;
+mod connection_limits;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use quorate_base::{Epoch, RegionName};
 use quorate_control::{
-    Boxed, Catalog, ClusterConfiguration, Endpoint, EndpointPorts, EndpointProtocol, Txn,
+    BoxedFuture, Catalog, ClusterConfiguration, Endpoint, EndpointAllocator, EndpointProtocol, Txn,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::readiness::GREETING;
-use super::{CancelHandler, Relay, RelayConfig, RelayStatsRead};
+use super::{CancelHandler, Relay, RelayConfig, RelayStatsSnapshot};
 
 const DEADLINE: Duration = Duration::from_secs(20);
 const ID: &str = "rds:orders";
@@ -27,25 +27,25 @@ const ID: &str = "rds:orders";
 /// The number of ports in each test's private block: one that locks the block, the relay's port range, and one free port.
 const BLOCK: u16 = 12;
 
-struct World {
+struct RelayFixture {
     relay: Relay,
     port_beyond: u16,
     catalog: Catalog,
     _stop: DropGuard,
 }
 
-type Delivered = (String, RegionName, SocketAddr, Vec<u8>);
+type DeliveredCancel = (String, RegionName, SocketAddr, Vec<u8>);
 
-struct Cancels(mpsc::UnboundedSender<Delivered>);
+struct RecordingCancelHandler(mpsc::UnboundedSender<DeliveredCancel>);
 
-impl CancelHandler for Cancels {
+impl CancelHandler for RecordingCancelHandler {
     fn deliver<'a>(
         &'a self,
         endpoint_id: &'a str,
         region: &'a RegionName,
         target: SocketAddr,
         packet: Vec<u8>,
-    ) -> Boxed<'a, ()> {
+    ) -> BoxedFuture<'a, ()> {
         let delivered = (endpoint_id.to_owned(), region.clone(), target, packet);
         self.0.send(delivered).unwrap();
         Box::pin(std::future::ready(()))
@@ -70,7 +70,10 @@ fn own_block() -> u16 {
     first
 }
 
-fn world(change: impl FnOnce(&mut RelayConfig), cancels: Option<Arc<dyn CancelHandler>>) -> World {
+fn world(
+    change: impl FnOnce(&mut RelayConfig),
+    cancels: Option<Arc<dyn CancelHandler>>,
+) -> RelayFixture {
     let held = own_block();
     let first = held + 1;
     let port_beyond = held + BLOCK - 1;
@@ -87,7 +90,7 @@ fn world(change: impl FnOnce(&mut RelayConfig), cancels: Option<Arc<dyn CancelHa
     let relay = Relay::start(config, cancels, stop.clone()).unwrap();
     let catalog = Catalog::in_memory();
     relay.follow(region(), catalog.view().clone());
-    World {
+    RelayFixture {
         relay,
         port_beyond,
         catalog,
@@ -95,7 +98,7 @@ fn world(change: impl FnOnce(&mut RelayConfig), cancels: Option<Arc<dyn CancelHa
     }
 }
 
-impl World {
+impl RelayFixture {
     async fn set(&self, port: u16, target: Option<SocketAddr>, epoch: u64) {
         self.set_as(EndpointProtocol::Opaque, port, target, epoch)
             .await;
@@ -153,7 +156,7 @@ impl World {
         (port, database)
     }
 
-    async fn until(&self, what: &str, holds: impl Fn(RelayStatsRead) -> bool) {
+    async fn until(&self, what: &str, holds: impl Fn(RelayStatsSnapshot) -> bool) {
         until(what, || holds(self.relay.stats())).await;
     }
 }
@@ -378,7 +381,7 @@ async fn a_session_connects_only_after_postgresql_has_recovered() {
 #[tokio::test]
 async fn a_cancel_request_goes_to_its_handler_and_not_to_the_database() {
     let (sender, mut receiver) = mpsc::unbounded_channel();
-    let world = world(|_| {}, Some(Arc::new(Cancels(sender))));
+    let world = world(|_| {}, Some(Arc::new(RecordingCancelHandler(sender))));
     let (port, database) = world.endpoint(EndpointProtocol::Postgres).await;
     let packet = [0, 0, 0, 16, 4, 210, 22, 46, 0, 0, 1, 2, 3, 4, 5, 6];
     let mut canceller = client(port).await;

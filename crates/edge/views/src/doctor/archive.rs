@@ -6,11 +6,11 @@ use std::path::Path;
 
 use quorate_archive::ArchiveConfig;
 use quorate_installation::config::Config;
-use quorate_installation::layout::Layout;
-use quorate_installation::reach::GatewayRegion;
-use quorate_recovery::{KeyState, key_state};
+use quorate_installation::layout::DataFolder;
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_recovery::{ArchiveKeyState, key_state};
 
-use crate::doctor::Finding;
+use crate::doctor::DoctorFinding;
 
 fn device_of(path: &Path) -> Option<u64> {
     path.ancestors()
@@ -19,11 +19,15 @@ fn device_of(path: &Path) -> Option<u64> {
 
 /// Checks whether the archive would survive the loss of the data folder's disk. None on a node-only host without a configured
 /// archive.
-pub(super) fn place(layout: &Layout, config: &Config, has_node_alone: bool) -> Option<Finding> {
+pub(super) fn place(
+    layout: &DataFolder,
+    config: &Config,
+    has_node_alone: bool,
+) -> Option<DoctorFinding> {
     const CHECK: &str = "archive";
     let folder = match &config.archive {
         Some(ArchiveConfig::S3(s3)) => {
-            return Some(Finding::ok(
+            return Some(DoctorFinding::ok(
                 CHECK,
                 format!("It is the bucket {}.", s3.bucket),
             ));
@@ -36,20 +40,23 @@ pub(super) fn place(layout: &Layout, config: &Config, has_node_alone: bool) -> O
     Some(if device_of(&folder) == device_of(layout.root()) {
         let found =
             format!("{name} shares its disk with the data folder, so one failure loses both.");
-        Finding::warning(
+        DoctorFinding::warning(
             CHECK,
             found,
             "Set `archive` in the configuration to another disk or a bucket.",
         )
     } else {
-        Finding::ok(
+        DoctorFinding::ok(
             CHECK,
             format!("{name} is on another file system than the data folder."),
         )
     })
 }
 
-pub(super) async fn key(layout: &Layout, region: &GatewayRegion) -> anyhow::Result<Finding> {
+pub(super) async fn key(
+    layout: &DataFolder,
+    region: &GatewayRegion,
+) -> anyhow::Result<DoctorFinding> {
     const CHECK: &str = "archive key";
     const REMEDY: &str =
         "Run `quorate region archive-key` where the region was made, and keep that file elsewhere.";
@@ -57,16 +64,18 @@ pub(super) async fn key(layout: &Layout, region: &GatewayRegion) -> anyhow::Resu
     let name = region.name();
     let file = path.display();
     Ok(match key_state(layout, &region.remote.catalog()).await? {
-        KeyState::None => Finding::warning(
+        ArchiveKeyState::None => DoctorFinding::warning(
             CHECK,
             format!("{name} has no key, so it cannot come back from its archive."),
             REMEDY,
         ),
-        KeyState::Differs => {
-            Finding::warning(CHECK, format!("{file} is not the key of {name}."), REMEDY)
+        ArchiveKeyState::Differs => {
+            DoctorFinding::warning(CHECK, format!("{file} is not the key of {name}."), REMEDY)
         }
-        KeyState::Here => Finding::ok(CHECK, format!("It is {file}. Keep a copy elsewhere.")),
-        KeyState::Elsewhere => Finding::ok(
+        ArchiveKeyState::Here => {
+            DoctorFinding::ok(CHECK, format!("It is {file}. Keep a copy elsewhere."))
+        }
+        ArchiveKeyState::Elsewhere => DoctorFinding::ok(
             CHECK,
             format!("{name} has one, which is not in this folder."),
         ),

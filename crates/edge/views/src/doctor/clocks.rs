@@ -7,9 +7,9 @@ use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_region::transport::{Caller, Router};
+use quorate_region::transport::{RpcClient, RpcRouter};
 
-use super::Finding;
+use super::DoctorFinding;
 use crate::status::NodeStatus;
 
 const TIME: &str = "node.time";
@@ -21,14 +21,14 @@ const AHEAD_MAX: Duration = Duration::from_secs(300);
 const REMEDY: &str = "Synchronise the clock, as with `sudo timedatectl set-ntp true`.";
 
 /// Registers the RPC handler that reports a node's time.
-pub fn serve_time(router: &mut Router) {
+pub fn serve_time(router: &mut RpcRouter) {
     router.on(TIME, |_, (): ()| {
         std::future::ready(Ok(UnixMillis::of_host()))
     });
 }
 
 /// Checks this host's clock, which must not be behind the modification times of existing files.
-pub(super) fn own_clock(past: &[&Path]) -> Finding {
+pub(super) fn own_clock(past: &[&Path]) -> DoctorFinding {
     let now = UnixMillis::now().to_iso8601();
     let is_ahead = |file: &&&Path| {
         let written = file.metadata().and_then(|about| about.modified());
@@ -39,15 +39,15 @@ pub(super) fn own_clock(past: &[&Path]) -> Finding {
             "The clock says {now}, which is before {} was written.",
             file.display()
         );
-        return Finding::warning("clock", found, REMEDY);
+        return DoctorFinding::warning("clock", found, REMEDY);
     }
     match is_synchronised() {
-        Some(true) => Finding::ok("clock", format!("It says {now}, and is synchronised.")),
+        Some(true) => DoctorFinding::ok("clock", format!("It says {now}, and is synchronised.")),
         Some(false) => {
             let found = format!("The clock says {now}, and is not synchronised.");
-            Finding::warning("clock", found, REMEDY)
+            DoctorFinding::warning("clock", found, REMEDY)
         }
-        None => Finding::ok(
+        None => DoctorFinding::ok(
             "clock",
             format!("It says {now}. Whether it is synchronised is unknown."),
         ),
@@ -64,7 +64,7 @@ fn is_synchronised() -> Option<bool> {
 }
 
 /// Checks the clock skew of the live nodes.
-pub(super) async fn node_clocks(caller: &Caller, nodes: &[NodeStatus]) -> Finding {
+pub(super) async fn node_clocks(caller: &RpcClient, nodes: &[NodeStatus]) -> DoctorFinding {
     let mut apart = Vec::new();
     for node in nodes.iter().filter(|node| node.alive) {
         let before = UnixMillis::now();
@@ -84,7 +84,7 @@ fn apart_ms(before: UnixMillis, took: Duration, theirs: UnixMillis) -> u64 {
     ahead.max(before.millis_since(theirs))
 }
 
-fn assess(apart: &[(NodeId, Option<u64>)]) -> Finding {
+fn assess(apart: &[(NodeId, Option<u64>)]) -> DoctorFinding {
     const CHECK: &str = "node clocks";
     let reported = apart.iter().filter_map(|(node, ms)| Some(((*ms)?, node)));
     match reported.clone().max() {
@@ -93,9 +93,9 @@ fn assess(apart: &[(NodeId, Option<u64>)]) -> Finding {
                 "The clock of {node} differs from this host's by {} s.",
                 ms / 1_000
             );
-            Finding::warning(CHECK, found, REMEDY)
+            DoctorFinding::warning(CHECK, found, REMEDY)
         }
-        _ => Finding::ok(
+        _ => DoctorFinding::ok(
             CHECK,
             format!(
                 "{} of {} nodes reported their time. None is more than a second off.",
@@ -109,7 +109,7 @@ fn assess(apart: &[(NodeId, Option<u64>)]) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::doctor::Level;
+    use crate::doctor::FindingSeverity;
 
     #[test]
     fn a_slow_answer_is_no_difference_of_clocks() {
@@ -130,9 +130,9 @@ mod tests {
     fn the_node_that_is_furthest_off_is_named() {
         let node = |name: &str, ms| (name.parse().unwrap(), ms);
         let near = [node("us-east-1a-1", Some(3)), node("us-east-1b-1", None)];
-        assert_eq!(assess(&near).level, Level::Ok);
+        assert_eq!(assess(&near).level, FindingSeverity::Ok);
         let far = assess(&[near[0].clone(), node("us-east-1c-1", Some(90_000))]);
-        assert_eq!(far.level, Level::Warning);
+        assert_eq!(far.level, FindingSeverity::Warning);
         assert!(far.found.contains("us-east-1c-1") && far.found.contains("90 s"));
     }
 }

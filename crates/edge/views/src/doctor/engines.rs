@@ -1,18 +1,18 @@
 //! The engines that this host has, and whether it can mount Aurora's volumes.
 
 use quorate_engines::{
-    AddedEngine, EngineError, EngineStore, RedisFlavour, find_memcached, find_redis,
+    AddedEngineVersion, EngineError, EngineVersionStore, RedisFlavour, find_memcached, find_redis,
 };
 use quorate_installation::config::Config;
-use quorate_installation::layout::Layout;
+use quorate_installation::layout::DataFolder;
 use quorate_mysql::{Flavour, find_mysql};
 use quorate_postgres::find_postgres;
-use quorate_volume_fs::fuse::{WhyNot, supported};
+use quorate_volume_fs::fuse::{MountUnsupportedReason, supported};
 
-use super::Finding;
+use super::DoctorFinding;
 
 /// A database engine, as `quorate doctor` reports it.
-struct Engine {
+struct CheckedEngine {
     title: &'static str,
     /// The engine's name in `quorate engine list`.
     name: &'static str,
@@ -22,8 +22,8 @@ struct Engine {
     own: Result<Vec<String>, EngineError>,
 }
 
-impl Engine {
-    fn versions(&self, added: &[AddedEngine]) -> Vec<String> {
+impl CheckedEngine {
+    fn versions(&self, added: &[AddedEngineVersion]) -> Vec<String> {
         let added = added.iter().filter(|one| one.engine == self.name);
         let own = self.own.iter().flatten().cloned();
         own.chain(added.map(|one| format!("{} (added)", one.version)))
@@ -32,18 +32,18 @@ impl Engine {
 
     /// Checks whether this engine is installed on the host. `twin` is a compatible engine that Quorate runs in its place if it is
     /// not.
-    fn finding(&self, twin: Option<&Engine>, added: &[AddedEngine]) -> Finding {
+    fn finding(&self, twin: Option<&CheckedEngine>, added: &[AddedEngineVersion]) -> DoctorFinding {
         let (title, (package, image)) = (self.title, self.sources);
         let versions = self.versions(added);
         if !versions.is_empty() {
-            return Finding::ok(title, versions.join(", "));
+            return DoctorFinding::ok(title, versions.join(", "));
         }
         if let Some(twin) = twin.filter(|twin| !twin.versions(added).is_empty()) {
             let found = format!(
                 "{} stands in for it. `quorate engine add {image}` brings {title} itself.",
                 twin.title
             );
-            return Finding::ok(title, found);
+            return DoctorFinding::ok(title, found);
         }
         let found = match &self.own {
             Ok(_) | Err(EngineError::NotInstalled { .. } | EngineError::ServerMissing { .. }) => {
@@ -58,13 +58,13 @@ impl Engine {
             }
             None => format!("Run {add} if you need it."),
         };
-        Finding::warning(title, found, remedy)
+        DoctorFinding::warning(title, found, remedy)
     }
 }
 
 /// Checks that each engine is installed, and whether CPU and memory limits can be enforced.
-pub fn engines(layout: &Layout, config: &Config) -> Vec<Finding> {
-    let engine = |title, name, sources, own| Engine {
+pub fn engines(layout: &DataFolder, config: &Config) -> Vec<DoctorFinding> {
+    let engine = |title, name, sources, own| CheckedEngine {
         title,
         name,
         sources,
@@ -111,14 +111,14 @@ pub fn engines(layout: &Layout, config: &Config) -> Vec<Finding> {
         memcached,
     );
 
-    let (added, unreadable) = match EngineStore::new(layout.engines()).list() {
+    let (added, unreadable) = match EngineVersionStore::new(layout.engines()).list() {
         Ok(added) => (added, None),
         Err(error) => {
             let found = format!("The list of added engines cannot be read: {error}.");
             let remedy = "Run this command as the owner of the data folder.";
             (
                 Vec::new(),
-                Some(Finding::warning("added engines", found, remedy)),
+                Some(DoctorFinding::warning("added engines", found, remedy)),
             )
         }
     };
@@ -139,7 +139,7 @@ pub fn engines(layout: &Layout, config: &Config) -> Vec<Finding> {
 }
 
 /// Whether the limits of instance classes apply, as this host's nodes found at their last start. None before the first one.
-fn class_limits(layout: &Layout) -> Option<Finding> {
+fn class_limits(layout: &DataFolder) -> Option<DoctorFinding> {
     const REMEDY: &str = "Use a host with cgroup v2. Run Quorate as the package's service, in a privileged container, \
                           or with `sudo systemd-run --scope -p Delegate=yes`.";
     let nodes = layout
@@ -147,38 +147,41 @@ fn class_limits(layout: &Layout) -> Option<Finding> {
         .into_iter()
         .flat_map(|region| layout.nodes(&region));
     // Ignore unreadable files here: another check reports a data folder that cannot be read.
-    let notes = nodes
-        .filter_map(|node| std::fs::read_to_string(Layout::limits_note(&layout.node(&node))).ok());
+    let notes = nodes.filter_map(|node| {
+        std::fs::read_to_string(DataFolder::limits_note(&layout.node(&node))).ok()
+    });
     let why = notes.max_by_key(String::len)?;
     Some(if why.is_empty() {
-        Finding::ok(
-            Finding::CLASS_LIMITS,
+        DoctorFinding::ok(
+            DoctorFinding::CLASS_LIMITS,
             "Instance classes limit CPU and memory.",
         )
     } else {
         let found = format!("Instance classes do not limit CPU and memory, because {why}.");
-        Finding::warning(Finding::CLASS_LIMITS, found, REMEDY)
+        DoctorFinding::warning(DoctorFinding::CLASS_LIMITS, found, REMEDY)
     })
 }
 
 /// Whether Aurora's volumes can be mounted.
-pub fn aurora() -> Finding {
+pub fn aurora() -> DoctorFinding {
     const IN_CONTAINER: &str = "A container needs `--device /dev/fuse --cap-add SYS_ADMIN`.";
     let (why, remedy) = match supported() {
-        Ok(()) => return Finding::ok("Aurora", "Volumes can be mounted through /dev/fuse."),
-        Err(WhyNot::NoDevice) => (
+        Ok(()) => return DoctorFinding::ok("Aurora", "Volumes can be mounted through /dev/fuse."),
+        Err(MountUnsupportedReason::NoDevice) => (
             "/dev/fuse is missing",
             format!("Run `sudo modprobe fuse`. {IN_CONTAINER}"),
         ),
-        Err(WhyNot::DeviceForbidden(_)) => (
+        Err(MountUnsupportedReason::DeviceForbidden(_)) => (
             "this user may not open /dev/fuse",
             format!("Run `sudo chmod 666 /dev/fuse`, its usual mode. {IN_CONTAINER}"),
         ),
-        Err(WhyNot::MayNotMount) => ("this process may not mount", IN_CONTAINER.to_owned()),
-        Err(WhyNot::NoFusermount) => (
+        Err(MountUnsupportedReason::MayNotMount) => {
+            ("this process may not mount", IN_CONTAINER.to_owned())
+        }
+        Err(MountUnsupportedReason::NoFusermount) => (
             "fusermount3 is missing",
             String::from("Run `sudo apt-get install fuse3`."),
         ),
     };
-    Finding::warning("Aurora", format!("Aurora cannot run: {why}."), remedy)
+    DoctorFinding::warning("Aurora", format!("Aurora cannot run: {why}."), remedy)
 }

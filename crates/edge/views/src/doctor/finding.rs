@@ -5,7 +5,7 @@ use serde::Serialize;
 /// How much a finding matters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Level {
+pub enum FindingSeverity {
     /// The check passed, and the operator need do nothing.
     Ok,
     /// Quorate runs, but something is missing or at risk.
@@ -16,26 +16,26 @@ pub enum Level {
 
 /// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Finding {
+pub struct DoctorFinding {
     /// The subject of the check, in a word or two.
     pub check: &'static str,
     /// How much it matters.
-    pub level: Level,
+    pub level: FindingSeverity,
     /// The finding, in complete sentences.
     pub found: String,
     /// The remedy; none if all is well.
     pub remedy: Option<String>,
 }
 
-impl Finding {
+impl DoctorFinding {
     /// The name of the check of instance classes' CPU and memory limits. It warns after nearly every start from a shell, so the
     /// startup message omits it.
     pub const CLASS_LIMITS: &str = "class limits";
 
-    pub(super) fn ok(check: &'static str, found: impl Into<String>) -> Finding {
-        Finding {
+    pub(super) fn ok(check: &'static str, found: impl Into<String>) -> DoctorFinding {
+        DoctorFinding {
             check,
-            level: Level::Ok,
+            level: FindingSeverity::Ok,
             found: found.into(),
             remedy: None,
         }
@@ -45,11 +45,11 @@ impl Finding {
         check: &'static str,
         found: impl Into<String>,
         remedy: impl Into<String>,
-    ) -> Finding {
-        Finding {
-            level: Level::Warning,
+    ) -> DoctorFinding {
+        DoctorFinding {
+            level: FindingSeverity::Warning,
             remedy: Some(remedy.into()),
-            ..Finding::ok(check, found)
+            ..DoctorFinding::ok(check, found)
         }
     }
 
@@ -57,10 +57,10 @@ impl Finding {
         check: &'static str,
         found: impl Into<String>,
         remedy: impl Into<String>,
-    ) -> Finding {
-        Finding {
-            level: Level::Problem,
-            ..Finding::warning(check, found, remedy)
+    ) -> DoctorFinding {
+        DoctorFinding {
+            level: FindingSeverity::Problem,
+            ..DoctorFinding::warning(check, found, remedy)
         }
     }
 

@@ -2,7 +2,7 @@
 
 use quorate_rds::offerings::version_key;
 
-use super::Finding;
+use super::DoctorFinding;
 
 const CHECK: &str = "kernel";
 const NEEDS: [([u64; 2], &str); 3] = [
@@ -11,10 +11,10 @@ const NEEDS: [([u64; 2], &str); 3] = [
     ([5, 14], "CPU and memory limits"),
 ];
 
-pub(super) fn kernel() -> Finding {
+pub(super) fn kernel() -> DoctorFinding {
     match std::fs::read_to_string("/proc/sys/kernel/osrelease") {
         Ok(release) => of_release(release.trim()),
-        Err(error) => Finding::warning(
+        Err(error) => DoctorFinding::warning(
             CHECK,
             format!("Its version is unknown: {error}."),
             "Mount /proc.",
@@ -22,15 +22,15 @@ pub(super) fn kernel() -> Finding {
     }
 }
 
-fn of_release(release: &str) -> Finding {
+fn of_release(release: &str) -> DoctorFinding {
     let lacking = NEEDS
         .into_iter()
         .filter(|(since, _)| version_key(release)[..] < since[..]);
     let lacking: Vec<&str> = lacking.map(|(_, feature)| feature).collect();
     if lacking.is_empty() {
-        return Finding::ok(CHECK, format!("Linux {release} is new enough."));
+        return DoctorFinding::ok(CHECK, format!("Linux {release} is new enough."));
     }
-    Finding::warning(
+    DoctorFinding::warning(
         CHECK,
         format!("Linux {release} is too old for {}.", lacking.join(", ")),
         "Use Linux 5.14 or later.",

@@ -2,12 +2,12 @@
 //!
 //! The checks are read-only: they create no account and no folder.
 
+mod all_checks;
 mod archive;
 mod clocks;
 mod confinement;
 mod disk;
 mod engines;
-mod examination;
 mod finding;
 mod kernel;
 mod ports;
@@ -15,7 +15,7 @@ mod privileges;
 mod root_key;
 mod tls;
 
+pub use all_checks::examine;
 pub use clocks::serve_time;
 pub use engines::{aurora, engines};
-pub use examination::examine;
-pub use finding::{Finding, Level};
+pub use finding::{DoctorFinding, FindingSeverity};

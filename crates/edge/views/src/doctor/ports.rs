@@ -5,22 +5,22 @@ use std::net::{SocketAddr, TcpListener, UdpSocket};
 
 use quorate_installation::config::Config;
 use quorate_installation::health::check_health;
-use quorate_installation::layout::Running;
+use quorate_installation::layout::RunningProcess;
 
-use super::Finding;
+use super::DoctorFinding;
 
 /// The default ports of endpoints: PostgreSQL, MySQL, Redis, Memcached.
 const USUAL_PORTS: [u16; 4] = [5432, 3306, 6379, 11211];
 
 /// Checks that the gateway's ports are free, unless a gateway is already running on them.
-pub(super) async fn ports(config: &Config, running: Option<&Running>) -> Vec<Finding> {
+pub(super) async fn ports(config: &Config, running: Option<&RunningProcess>) -> Vec<DoctorFinding> {
     let Some(running) = running else {
         if check_health(config.api).await.is_ok() {
             let found = format!(
                 "Quorate runs on {} already, with another data folder.",
                 config.api
             );
-            return vec![Finding::warning(
+            return vec![DoctorFinding::warning(
                 "API port",
                 found,
                 "`sudo quorate doctor` checks the system's service. A second region needs --api.",
@@ -28,18 +28,18 @@ pub(super) async fn ports(config: &Config, running: Option<&Running>) -> Vec<Fin
         }
         return vec![api(config.api), dns(config.dns), endpoints(config)];
     };
-    let api = Finding::ok("API port", format!("Quorate listens on {}.", running.api));
+    let api = DoctorFinding::ok("API port", format!("Quorate listens on {}.", running.api));
     let dns = match running.dns {
-        Some(at) => Finding::ok("DNS port", format!("Quorate listens on {at}.")),
+        Some(at) => DoctorFinding::ok("DNS port", format!("Quorate listens on {at}.")),
         None => without_names(format!("Quorate could not listen on {}.", config.dns)),
     };
     vec![api, dns]
 }
 
-fn api(at: SocketAddr) -> Finding {
+fn api(at: SocketAddr) -> DoctorFinding {
     match TcpListener::bind(at) {
-        Ok(_) => Finding::ok("API port", format!("{at} is free.")),
-        Err(error) => Finding::problem(
+        Ok(_) => DoctorFinding::ok("API port", format!("{at} is free.")),
+        Err(error) => DoctorFinding::problem(
             "API port",
             refused(at, &error),
             format!(
@@ -50,22 +50,22 @@ fn api(at: SocketAddr) -> Finding {
     }
 }
 
-fn dns(at: SocketAddr) -> Finding {
+fn dns(at: SocketAddr) -> DoctorFinding {
     match TcpListener::bind(at).and_then(|_| UdpSocket::bind(at)) {
-        Ok(_) => Finding::ok("DNS port", format!("{at} is free.")),
+        Ok(_) => DoctorFinding::ok("DNS port", format!("{at} is free.")),
         Err(error) => without_names(refused(at, &error)),
     }
 }
 
-fn without_names(why: String) -> Finding {
-    Finding::warning(
+fn without_names(why: String) -> DoctorFinding {
+    DoctorFinding::warning(
         "DNS port",
         format!("{why} Endpoints work by address, but not by name."),
         "Set `dns` in the configuration to a free address.",
     )
 }
 
-fn endpoints(config: &Config) -> Finding {
+fn endpoints(config: &Config) -> DoctorFinding {
     const CHECK: &str = "endpoints";
     let address = config.endpoint_address;
     if let Err(error) = TcpListener::bind((address, 0)) {
@@ -75,13 +75,13 @@ fn endpoints(config: &Config) -> Finding {
             let found = format!(
                 "This host lacks the address {address}, so it can run a node but no gateway."
             );
-            return Finding::warning(
+            return DoctorFinding::warning(
                 CHECK,
                 found,
                 "For a gateway or `quorate up`, set `endpoint_address` to an address of this host.",
             );
         }
-        return Finding::problem(
+        return DoctorFinding::problem(
             CHECK,
             format!("Quorate cannot listen on {address}: {error}."),
             "Set `endpoint_address` in the configuration to an address of this host.",
@@ -92,12 +92,12 @@ fn endpoints(config: &Config) -> Finding {
         .filter(|port| TcpListener::bind((address, *port)).is_err());
     let taken: Vec<String> = taken.map(|port| port.to_string()).collect();
     if taken.is_empty() {
-        return Finding::ok(
+        return DoctorFinding::ok(
             CHECK,
             format!("The engines' usual ports are free on {address}."),
         );
     }
-    Finding::warning(
+    DoctorFinding::warning(
         CHECK,
         format!(
             "Other programs use these ports of {address}: {}. Endpoints get another address or port.",

@@ -7,9 +7,9 @@ use nix::unistd::{AccessFlags, Uid, access};
 
 use quorate_engines::{EngineAccount, EngineError};
 use quorate_installation::config::Config;
-use quorate_installation::layout::Layout;
+use quorate_installation::layout::DataFolder;
 
-use super::Finding;
+use super::DoctorFinding;
 
 /// The recommended limit of open files. With fewer, a few applications' connection pools would exhaust a gateway.
 const OPEN_FILES_MIN: u64 = 8_192;
@@ -20,17 +20,17 @@ pub(super) fn nearest_existing(folder: &Path) -> &Path {
     folders.find(|f| f.exists()).unwrap_or(folder)
 }
 
-pub(super) fn data_folder(layout: &Layout) -> Finding {
+pub(super) fn data_folder(layout: &DataFolder) -> DoctorFinding {
     const CHECK: &str = "data folder";
     let root = layout.root();
     let existing = nearest_existing(layout.root());
     if !existing.is_dir() {
         let found = format!("{} is not a folder.", existing.display());
-        return Finding::problem(CHECK, found, "Choose another folder with --data.");
+        return DoctorFinding::problem(CHECK, found, "Choose another folder with --data.");
     }
     match access(existing, AccessFlags::W_OK | AccessFlags::X_OK) {
-        Ok(()) => Finding::ok(CHECK, format!("{} is writable.", root.display())),
-        Err(error) => Finding::problem(
+        Ok(()) => DoctorFinding::ok(CHECK, format!("{} is writable.", root.display())),
+        Err(error) => DoctorFinding::problem(
             CHECK,
             format!(
                 "This user cannot write to {}: {}.",
@@ -42,20 +42,20 @@ pub(super) fn data_folder(layout: &Layout) -> Finding {
     }
 }
 
-pub(super) fn account(layout: &Layout, config: &Config) -> Finding {
+pub(super) fn account(layout: &DataFolder, config: &Config) -> DoctorFinding {
     const CHECK: &str = "rights";
     if !Uid::effective().is_root() {
         let found = "Engines run as this user. The gateway relays their connections; as root it hands them over directly.";
-        return Finding::ok(CHECK, found);
+        return DoctorFinding::ok(CHECK, found);
     }
     let name = &config.engine_account;
     let account = EngineAccount::planned(name);
     match account.and_then(|account| account.can_reach(&layout.root().join("regions"))) {
-        Ok(()) => Finding::ok(
+        Ok(()) => DoctorFinding::ok(
             CHECK,
             format!("Quorate runs as root, and its engines as `{name}`."),
         ),
-        Err(EngineError::Unreachable { blocking, .. }) => Finding::problem(
+        Err(EngineError::Unreachable { blocking, .. }) => DoctorFinding::problem(
             CHECK,
             format!(
                 "Engines run as `{name}`, which cannot enter {}.",
@@ -66,7 +66,7 @@ pub(super) fn account(layout: &Layout, config: &Config) -> Finding {
                 blocking.display()
             ),
         ),
-        Err(error) => Finding::problem(
+        Err(error) => DoctorFinding::problem(
             CHECK,
             format!("{error}."),
             "Check `engine_account` in the configuration.",
@@ -74,17 +74,19 @@ pub(super) fn account(layout: &Layout, config: &Config) -> Finding {
     }
 }
 
-pub(super) fn open_files() -> Finding {
+pub(super) fn open_files() -> DoctorFinding {
     const CHECK: &str = "open files";
     let remedy = "Raise the hard limit to 65536: `LimitNOFILE` in a systemd unit, or `nofile` in /etc/security/limits.conf.";
     match getrlimit(Resource::RLIMIT_NOFILE) {
         Ok((files, _)) if files >= OPEN_FILES_MIN => {
-            Finding::ok(CHECK, format!("A process may open {files} files."))
+            DoctorFinding::ok(CHECK, format!("A process may open {files} files."))
         }
         Ok((files, _)) => {
             let found = format!("A process may open only {files} files, which limits connections.");
-            Finding::warning(CHECK, found, remedy)
+            DoctorFinding::warning(CHECK, found, remedy)
         }
-        Err(error) => Finding::warning(CHECK, format!("The limit is unknown: {error}."), remedy),
+        Err(error) => {
+            DoctorFinding::warning(CHECK, format!("The limit is unknown: {error}."), remedy)
+        }
     }
 }

@@ -2,35 +2,35 @@
 
 use quorate_base::UnixMillis;
 use quorate_installation::config::Config;
-use quorate_installation::layout::Running;
+use quorate_installation::layout::RunningProcess;
 use quorate_installation::tls::CertificateFiles;
 
-use super::Finding;
+use super::DoctorFinding;
 
 const WARN_BEFORE_MS: u64 = 14 * 86_400_000;
 
-pub(super) fn tls(config: &Config, running: Option<&Running>) -> Vec<Finding> {
+pub(super) fn tls(config: &Config, running: Option<&RunningProcess>) -> Vec<DoctorFinding> {
     let offer = running.map_or_else(|| config.tls_offer(), |running| running.tls.clone());
     let mut findings = vec![match offer.warning() {
-        Some((risk, remedy)) => Finding::warning("TLS", risk, remedy),
-        None => Finding::ok("TLS", "Only this host can use plain HTTP."),
+        Some((risk, remedy)) => DoctorFinding::warning("TLS", risk, remedy),
+        None => DoctorFinding::ok("TLS", "Only this host can use plain HTTP."),
     }];
     findings.extend(offer.files.as_ref().map(certificate));
     findings
 }
 
-fn certificate(files: &CertificateFiles) -> Finding {
+fn certificate(files: &CertificateFiles) -> DoctorFinding {
     const CHECK: &str = "certificate";
     let remedy = "Replace the files of `tls_certificate` and `tls_key`. No restart is needed.";
     match files
         .expiry()
         .map(|end| (end, end.millis_since(UnixMillis::now())))
     {
-        Err(why) => Finding::problem(CHECK, format!("Quorate {why:#}."), remedy),
-        Ok((end, 0)) => Finding::problem(CHECK, format!("It expired at {end}."), remedy),
+        Err(why) => DoctorFinding::problem(CHECK, format!("Quorate {why:#}."), remedy),
+        Ok((end, 0)) => DoctorFinding::problem(CHECK, format!("It expired at {end}."), remedy),
         Ok((end, ..WARN_BEFORE_MS)) => {
-            Finding::warning(CHECK, format!("It expires at {end}."), remedy)
+            DoctorFinding::warning(CHECK, format!("It expires at {end}."), remedy)
         }
-        Ok((end, _)) => Finding::ok(CHECK, format!("It is valid until {end}.")),
+        Ok((end, _)) => DoctorFinding::ok(CHECK, format!("It is valid until {end}.")),
     }
 }

@@ -8,15 +8,15 @@ use std::collections::BTreeMap;
 use quorate_base::RegionName;
 
 use crate::metrics::family;
-use crate::status::{ClusterVolume, Health, LogStatus, RegionStatus};
+use crate::status::{ClusterVolume, RegionStatus, SegmentHealthState, VolumeLogStatus};
 
 /// The maximum number of Aurora segments on the metrics page. Those that lag furthest are listed first.
 const SEGMENTS_MAX: usize = 1_000;
 
 /// Extracts one metric from a volume's log status.
-type Pick = fn(&LogStatus) -> u64;
+type VolumeMetricFn = fn(&VolumeLogStatus) -> u64;
 
-const LOG_FAMILIES: [(&str, &str, &str, Pick); 8] = [
+const LOG_FAMILIES: [(&str, &str, &str, VolumeMetricFn); 8] = [
     (
         "aurora_volume_durable_lsn",
         "The VDL: the volume's log is acknowledged up to this LSN.",
@@ -93,7 +93,7 @@ fn volume_families(page: &mut String, volumes: &[(String, &ClusterVolume)]) {
         family(page, name, help, kind, values);
     }
     let by_health = volumes.iter().flat_map(|(labels, volume)| {
-        Health::ALL.map(|health| {
+        SegmentHealthState::ALL.map(|health| {
             let labels = format!("{{{labels},health=\"{}\"}}", health.as_str());
             (labels, volume.count(health) as u64)
         })
@@ -141,7 +141,7 @@ fn volume_families(page: &mut String, volumes: &[(String, &ClusterVolume)]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::status::{GroupStatus, SegmentStatus};
+    use crate::status::{ProtectionGroupStatus, SegmentStatus};
     use quorate_base::{Epoch, NodeId};
     use quorate_volume::protocol::{GroupIndex, Lsn, MembershipEpoch, VolumeEpoch};
 
@@ -155,7 +155,7 @@ mod tests {
             scl: scl.map(Lsn),
             bytes: scl.map(|_| 7_000),
             behind: scl.map(|scl| 100 - scl),
-            health: scl.map_or(Health::Away, |_| Health::Sound),
+            health: scl.map_or(SegmentHealthState::Away, |_| SegmentHealthState::Sound),
             repair: None,
         }
     }
@@ -169,7 +169,7 @@ mod tests {
             writer: None,
             detail: None,
             group_bytes: 1 << 30,
-            log: Some(LogStatus {
+            log: Some(VolumeLogStatus {
                 epoch: VolumeEpoch(3),
                 vcl: Lsn(101),
                 vdl: Lsn(100),
@@ -179,7 +179,7 @@ mod tests {
                 at_ms: 1,
                 rate: None,
             }),
-            groups: vec![GroupStatus {
+            groups: vec![ProtectionGroupStatus {
                 group: GroupIndex(0),
                 membership: MembershipEpoch(1),
                 replacement: None,

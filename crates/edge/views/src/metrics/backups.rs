@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Stored, View};
+use quorate_control::{CatalogError, StoredRecord, View};
 use quorate_dynamodb::model::{Backup, BackupKind, BackupState};
 use quorate_rds::clusters::backup as cluster_backup;
 use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot};
@@ -22,13 +22,13 @@ pub(super) struct BackupHealth {
 }
 
 /// Backup health by resource kind and id.
-pub(super) type Backups = BTreeMap<(&'static str, String), BackupHealth>;
+pub(super) type BackupHealthMap = BTreeMap<(&'static str, String), BackupHealth>;
 
-pub(super) fn backups(view: &View, now: UnixMillis) -> Result<Backups, CatalogError> {
-    let mut all = Backups::new();
+pub(super) fn backups(view: &View, now: UnixMillis) -> Result<BackupHealthMap, CatalogError> {
+    let mut all = BackupHealthMap::new();
     of_instances(view, now, &mut all)?;
     of_clusters(view, now, &mut all)?;
-    for Stored { record, .. } in view.list::<Backup>()? {
+    for StoredRecord { record, .. } in view.list::<Backup>()? {
         let goes_on =
             record.state == BackupState::Open && matches!(record.kind, BackupKind::Continuous(_));
         if goes_on || record.trouble.is_some() {
@@ -40,9 +40,13 @@ pub(super) fn backups(view: &View, now: UnixMillis) -> Result<Backups, CatalogEr
     Ok(all)
 }
 
-fn of_instances(view: &View, now: UnixMillis, all: &mut Backups) -> Result<(), CatalogError> {
+fn of_instances(
+    view: &View,
+    now: UnixMillis,
+    all: &mut BackupHealthMap,
+) -> Result<(), CatalogError> {
     let snapshots = view.list::<Snapshot>()?;
-    for Stored { id, record, .. } in view.list::<Instance>()? {
+    for StoredRecord { id, record, .. } in view.list::<Instance>()? {
         let days = record.settings.backup_retention_days;
         if days == 0 || record.source.is_some() || is_at_rest(record.status.as_str()) {
             continue;
@@ -64,9 +68,13 @@ fn of_instances(view: &View, now: UnixMillis, all: &mut Backups) -> Result<(), C
     Ok(())
 }
 
-fn of_clusters(view: &View, now: UnixMillis, all: &mut Backups) -> Result<(), CatalogError> {
+fn of_clusters(
+    view: &View,
+    now: UnixMillis,
+    all: &mut BackupHealthMap,
+) -> Result<(), CatalogError> {
     let snapshots = view.list::<ClusterSnapshot>()?;
-    for Stored { id, record, .. } in view.list::<Cluster>()? {
+    for StoredRecord { id, record, .. } in view.list::<Cluster>()? {
         // Report no backup health for an Aurora cluster without a running writer. Its data does not change, and no log is archived.
         if record.writer.is_none() || is_at_rest(&record.status.to_string()) {
             continue;

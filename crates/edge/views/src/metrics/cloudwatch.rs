@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use quorate_base::{RegionName, UnixMillis};
 use quorate_cloudwatch::has_fast_alarms;
-use quorate_control::Remote;
+use quorate_control::RemoteCatalog;
 use quorate_dynamodb::model::TableRecord;
-use quorate_dynamodb::survey::Surveyor;
-use quorate_metrics::{Batch, Metric, Recorder, Subject, Summary};
+use quorate_dynamodb::status_report::TableStatusCollector;
+use quorate_metrics::{Metric, MetricBatch, MetricRecorder, MetricSubject, SampleSummary};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::events::ResourceOwner;
 use quorate_rds_agent::metric_subjects;
 
-use crate::metrics::protection::ProtectionWatch;
+use crate::metrics::redundancy_events::RedundancyMonitor;
 use crate::status::{ClusterVolume, PAUSED, RegionStatus, ResourceStatus, region_status};
 
 /// The time between two samples while an alarm has a period below a minute.
@@ -25,18 +25,18 @@ const FAST_S: u64 = 5;
 const VOLUME_BYTES_MAX: u64 = 128 << 40;
 
 #[derive(Default)]
-struct Figures(BTreeMap<(Metric, &'static str), Summary>);
+struct StatusMetrics(BTreeMap<(Metric, &'static str), SampleSummary>);
 
 /// Records replication lags and storage sizes as CloudWatch metrics, until the future is dropped. Every gateway does so, but each
 /// sample counts only once.
 pub async fn record_status(
     owner: ResourceOwner,
-    remote: Arc<Remote>,
-    surveyor: Surveyor,
-    recorder: Recorder,
+    remote: Arc<RemoteCatalog>,
+    surveyor: TableStatusCollector,
+    recorder: MetricRecorder,
 ) {
     let region = owner.region.clone();
-    let mut protection = ProtectionWatch {
+    let mut protection = RedundancyMonitor {
         catalog: remote.catalog(),
         owner,
         recorder: recorder.clone(),
@@ -66,9 +66,12 @@ pub async fn record_status(
                         .into_iter()
                         .map(|it| it.id),
                 );
-                Figures::of(&status, &replicas).0.into_iter().for_each(
-                    |((metric, unit), samples)| recorder.set(metric, unit, at_s, samples),
-                );
+                StatusMetrics::of(&status, &replicas)
+                    .0
+                    .into_iter()
+                    .for_each(|((metric, unit), samples)| {
+                        recorder.set(metric, unit, at_s, samples)
+                    });
                 if begins_minute {
                     protection.poll(&status).await?;
                 }
@@ -81,9 +84,9 @@ pub async fn record_status(
     }
 }
 
-impl Figures {
-    fn of(status: &RegionStatus, replica_clusters: &[String]) -> Figures {
-        let mut figures = Figures::default();
+impl StatusMetrics {
+    fn of(status: &RegionStatus, replica_clusters: &[String]) -> StatusMetrics {
+        let mut figures = StatusMetrics::default();
         for member in status
             .resources
             .iter()
@@ -92,7 +95,8 @@ impl Figures {
             figures.of_member(member, replica_clusters.contains(&member.resource));
         }
         for volume in &status.volumes {
-            let cluster = [Subject::new("AWS/RDS").with("DBClusterIdentifier", &volume.cluster)];
+            let cluster =
+                [MetricSubject::new("AWS/RDS").with("DBClusterIdentifier", &volume.cluster)];
             let used = used_bytes(volume);
             figures.add(
                 &cluster,
@@ -109,7 +113,7 @@ impl Figures {
         }
         for table in &status.tables {
             for (to, backlog) in &table.replication {
-                let way = [Subject::new("AWS/DynamoDB")
+                let way = [MetricSubject::new("AWS/DynamoDB")
                     .with("TableName", &table.name)
                     .with("ReceivingRegion", to.as_str())];
                 // Count the age of the oldest unreplicated write too, so that the latency rises while replication is stuck.
@@ -166,13 +170,19 @@ impl Figures {
         }
     }
 
-    fn add(&mut self, subjects: &[Subject], name: &str, unit: &'static str, value: Option<f64>) {
+    fn add(
+        &mut self,
+        subjects: &[MetricSubject],
+        name: &str,
+        unit: &'static str,
+        value: Option<f64>,
+    ) {
         let Some(value) = value else { return };
         for subject in subjects {
             self.0
                 .entry((subject.metric(name), unit))
                 .or_default()
-                .add(&Summary::of(value, 1.0));
+                .add(&SampleSummary::of(value, 1.0));
         }
     }
 }
@@ -193,7 +203,7 @@ fn used_bytes(volume: &ClusterVolume) -> Option<u64> {
 }
 
 /// Appends the last minute of each service's CloudWatch metrics to the metrics page. Their names need no escaping in labels.
-pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, Batch>) {
+pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, MetricBatch>) {
     for (statistic, is_sum) in [("average", false), ("sum", true)] {
         let name = format!("quorate_cloudwatch_last_{statistic}_value");
         let _ = writeln!(

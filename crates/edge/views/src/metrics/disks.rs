@@ -5,22 +5,22 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use quorate_control::{Lease, Session};
+use quorate_control::{Lease, NodeSession};
 
 const KEY: &str = "node/disk";
 const RETIRED_KEY: &str = "node/retired";
 const MEASURE_EVERY: Duration = Duration::from_secs(5);
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Disk {
+pub(super) struct NodeDiskUsage {
     /// Free bytes, without those reserved for root.
     pub(super) free_bytes: u64,
     pub(super) size_bytes: u64,
 }
 
-impl Disk {
+impl NodeDiskUsage {
     /// The disk usage that a node's session reports. None if the node is down, or its release does not report it.
-    pub(super) fn of(session: &Session) -> Option<Disk> {
+    pub(super) fn of(session: &NodeSession) -> Option<NodeDiskUsage> {
         let report = session.observed.get(KEY).filter(|_| session.alive)?;
         serde_json::from_slice(report).ok()
     }
@@ -30,7 +30,7 @@ impl Disk {
 pub async fn report_disk(folder: PathBuf, lease: Lease) {
     loop {
         let report = match nix::sys::statvfs::statvfs(&folder) {
-            Ok(found) => Some(Disk {
+            Ok(found) => Some(NodeDiskUsage {
                 free_bytes: found.blocks_available() * found.fragment_size(),
                 size_bytes: found.blocks() * found.fragment_size(),
             }),
@@ -51,7 +51,7 @@ pub fn report_retired(lease: &Lease, count: usize) {
 }
 
 /// The number of a node's retired copies. None if the node is down, or its release does not report it.
-pub(super) fn retired_copies(session: &Session) -> Option<u64> {
+pub(super) fn retired_copies(session: &NodeSession) -> Option<u64> {
     let report = session
         .observed
         .get(RETIRED_KEY)
@@ -60,7 +60,7 @@ pub(super) fn retired_copies(session: &Session) -> Option<u64> {
 }
 
 /// The number of copies that a node warns of as damaged. None if it is down.
-pub(super) fn damaged_copies(session: &Session) -> Option<u64> {
+pub(super) fn damaged_copies(session: &NodeSession) -> Option<u64> {
     let subjects = session.warnings().into_keys();
     let count = subjects
         .filter(|it| it.starts_with("damage") || it == "set aside")

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use quorate_base::RegionName;
-use quorate_dynamodb::api::Counts;
+use quorate_dynamodb::api::OperationCountsSnapshot;
 
 use crate::metrics::family;
 use crate::status::RegionStatus;
@@ -20,7 +20,7 @@ const TABLES_MAX: usize = 1_000;
 pub(super) fn families(
     page: &mut String,
     regions: &BTreeMap<RegionName, RegionStatus>,
-    counts: &[Counts],
+    counts: &[OperationCountsSnapshot],
 ) {
     let mut lags = lags(regions);
     lags.sort_by_key(|(_, lag)| std::cmp::Reverse(*lag));
@@ -168,7 +168,7 @@ fn outboxes(regions: &BTreeMap<RegionName, RegionStatus>) -> Vec<(String, u64)> 
     outboxes
 }
 
-fn durations(page: &mut String, counts: &[Counts]) {
+fn durations(page: &mut String, counts: &[OperationCountsSnapshot]) {
     const NAME: &str = "quorate_dynamodb_request_duration_seconds";
     let _ = writeln!(
         page,
@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn a_histogram_ends_with_everything() {
-        let counts = Counts {
+        let counts = OperationCountsSnapshot {
             operation: "PutItem",
             statuses: vec![("2xx", 3)],
             within: vec![(250, 1), (1_000_000, 2)],

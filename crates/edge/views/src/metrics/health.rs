@@ -3,90 +3,90 @@
 use std::collections::BTreeMap;
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_control::{CatalogError, Remote, Session};
-use quorate_dynamodb::survey::TableSurvey;
+use quorate_control::{CatalogError, NodeSession, RemoteCatalog};
+use quorate_dynamodb::status_report::TableStatusReport;
 use quorate_network::REFUSALS_KEY;
 
 use crate::metrics::backups::backups;
-use crate::metrics::disks::{Disk, damaged_copies, retired_copies};
-use crate::metrics::resources::Resource;
+use crate::metrics::disks::{NodeDiskUsage, damaged_copies, retired_copies};
+use crate::metrics::resources::ResourceHealth;
 use crate::metrics::{family, kind_of};
 use crate::status::RegionStatus;
 
 /// A Prometheus gauge's name and help text.
-type Family = (&'static str, &'static str);
+type MetricFamily = (&'static str, &'static str);
 
-const CATALOG_UP: Family = (
+const CATALOG_UP: MetricFamily = (
     "catalog_up",
     "Whether the region's catalog answered with a quorum.",
 );
-const TAKES_WRITES: Family = (
+const TAKES_WRITES: MetricFamily = (
     "resource_takes_writes",
     "Whether the resource has a running writer, or each of its partitions a leader.",
 );
-const COPIES: Family = (
+const COPIES: MetricFamily = (
     "resource_copies",
     "Members, segments or replicas of partitions that the resource has a place for.",
 );
-const COPIES_READY: Family = (
+const COPIES_READY: MetricFamily = (
     "resource_ready_copies",
     "Copies of the resource that run and are in sync.",
 );
-const DISK_FREE: Family = (
+const DISK_FREE: MetricFamily = (
     "node_disk_free_bytes",
     "Free space of the file system that holds the node's folder.",
 );
-const DISK_SIZE: Family = (
+const DISK_SIZE: MetricFamily = (
     "node_disk_size_bytes",
     "Size of the file system that holds the node's folder.",
 );
-const DAMAGED: Family = (
+const DAMAGED: MetricFamily = (
     "node_damaged_copies",
     "Copies on the node that are known to be damaged, and are not yet replaced or removed.",
 );
-const RETIRED: Family = (
+const RETIRED: MetricFamily = (
     "node_retired_copies",
     "Copies on the node that were replaced within the last day, and are kept.",
 );
-const BACKUP_LAG: Family = (
+const BACKUP_LAG: MetricFamily = (
     "backup_lag_seconds",
     "Age of the latest point in time to which the resource can be restored.",
 );
-const BACKUP_FAILING: Family = (
+const BACKUP_FAILING: MetricFamily = (
     "backup_failing",
     "Whether the last trial restore failed, or a table's backup is stuck.",
 );
 
-const ADDRESS_HELD: Family = (
+const ADDRESS_HELD: MetricFamily = (
     "floating_address_held",
     "Whether a host answers at the floating address, and no other machine does.",
 );
-const ADDRESSES_SPARE: Family = (
+const ADDRESSES_SPARE: MetricFamily = (
     "floating_addresses_spare",
     "Floating addresses that no endpoint uses.",
 );
-const NODE_REFUSALS: Family = (
+const NODE_REFUSALS: MetricFamily = (
     "node_security_group_refusals_total",
     "Connections to engines' own ports that security groups refused.",
 );
 
 /// One region's health samples, each with its metric family, its labels other than the region, and its value.
-pub(super) struct Samples(Vec<(Family, String, u64)>);
+pub(super) struct HealthSamples(Vec<(MetricFamily, String, u64)>);
 
-impl Samples {
+impl HealthSamples {
     /// The samples for a region whose catalog does not respond.
-    pub(super) fn unanswered() -> Samples {
-        Samples(vec![(CATALOG_UP, String::new(), 0)])
+    pub(super) fn unanswered() -> HealthSamples {
+        HealthSamples(vec![(CATALOG_UP, String::new(), 0)])
     }
 
     pub(super) async fn gather(
         status: &RegionStatus,
-        remote: &std::sync::Arc<Remote>,
-    ) -> Result<Samples, CatalogError> {
-        let mut samples = Samples(vec![(CATALOG_UP, String::new(), 1)]);
+        remote: &std::sync::Arc<RemoteCatalog>,
+    ) -> Result<HealthSamples, CatalogError> {
+        let mut samples = HealthSamples(vec![(CATALOG_UP, String::new(), 1)]);
         for session in remote.sessions().await?.sessions {
             let labels = format!(",node=\"{}\"", session.node);
-            let disk = Disk::of(&session);
+            let disk = NodeDiskUsage::of(&session);
             samples.add(DISK_FREE, &labels, disk.as_ref().map(|d| d.free_bytes));
             samples.add(DISK_SIZE, &labels, disk.map(|d| d.size_bytes));
             samples.add(DAMAGED, &labels, damaged_copies(&session));
@@ -109,7 +109,7 @@ impl Samples {
         }
         let catalog = remote.catalog();
         let now = UnixMillis::now();
-        for resource in Resource::all(status, catalog.view())? {
+        for resource in ResourceHealth::all(status, catalog.view())? {
             if !resource.is_at_rest() {
                 let copies = (resource.copies(), resource.copies_ready());
                 let labels = labels(resource.kind, &resource.id);
@@ -128,12 +128,12 @@ impl Samples {
         Ok(samples)
     }
 
-    fn add(&mut self, family: Family, labels: &str, value: Option<u64>) {
+    fn add(&mut self, family: MetricFamily, labels: &str, value: Option<u64>) {
         let sample = value.map(|value| (family, labels.to_owned(), value));
         self.0.extend(sample);
     }
 
-    fn add_refusals(&mut self, labels: &str, session: &Session) {
+    fn add_refusals(&mut self, labels: &str, session: &NodeSession) {
         let report = session.observed.get(REFUSALS_KEY).filter(|_| session.alive);
         let counts = report.and_then(|it| serde_json::from_slice::<BTreeMap<String, u64>>(it).ok());
         for (resource, count) in counts.into_iter().flatten() {
@@ -151,7 +151,7 @@ impl Samples {
         self.add(COPIES_READY, labels, Some(ready as u64));
     }
 
-    fn add_table(&mut self, table: &TableSurvey) {
+    fn add_table(&mut self, table: &TableStatusReport) {
         if matches!(table.status, "CREATING" | "DELETING") {
             return;
         }
@@ -170,7 +170,7 @@ fn labels(kind: &str, id: &str) -> String {
 }
 
 /// Appends all health metric families to the page.
-pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, Samples>) {
+pub(super) fn families(page: &mut String, regions: &BTreeMap<RegionName, HealthSamples>) {
     for wanted @ (name, help) in [
         CATALOG_UP,
         TAKES_WRITES,

@@ -1,17 +1,19 @@
 //! Metrics of each DB instance, cluster and cache as a whole: whether it accepts writes, and how many of its copies are ready.
 
-use quorate_control::{CatalogError, Stored, View};
+use quorate_control::{CatalogError, StoredRecord, View};
 use quorate_elasticache::model::{Cache, CacheKind};
-use quorate_rds::model::KeyLock;
+use quorate_rds::model::KmsKeyLock;
 use quorate_rds::model::{Instance, cluster_named};
 use quorate_volume::protocol::WRITE_QUORUM;
 
-use crate::status::{ClusterStatus, ClusterVolume, Health, PAUSED, RegionStatus, ResourceStatus};
+use crate::status::{
+    ClusterStatus, ClusterVolume, PAUSED, RegionStatus, ResourceStatus, SegmentHealthState,
+};
 
 /// The API statuses in which a DB instance, cluster or cache is not expected to run.
 const AT_REST: [&str; 9] = [
-    KeyLock::RECOVERABLE,
-    KeyLock::FINAL,
+    KmsKeyLock::RECOVERABLE,
+    KmsKeyLock::FINAL,
     "creating",
     "create-failed",
     "restore-failed",
@@ -22,7 +24,7 @@ const AT_REST: [&str; 9] = [
 ];
 
 /// A DB instance, cluster or cache with the status of its members, for the metrics page.
-pub struct Resource {
+pub struct ResourceHealth {
     /// The resource's kind: `db-instance`, `db-cluster` or `cache`.
     pub kind: &'static str,
     /// The identifier of the DB instance, cluster or cache.
@@ -36,9 +38,9 @@ pub struct Resource {
     volume: Option<ClusterVolume>,
 }
 
-impl Resource {
+impl ResourceHealth {
     /// Lists a region's DB instances, clusters and caches.
-    pub fn all(region: &RegionStatus, view: &View) -> Result<Vec<Resource>, CatalogError> {
+    pub fn all(region: &RegionStatus, view: &View) -> Result<Vec<ResourceHealth>, CatalogError> {
         let instances = view.list::<Instance>()?;
         let caches = view.list::<Cache>()?;
         let alone = instances.iter().filter(|i| cluster_named(&i.id).is_none());
@@ -64,7 +66,10 @@ impl Resource {
         let leads = |m: &ResourceStatus| matches!(m.engine.as_deref(), Some("leading" | "writing"));
         let mut groups = self.volume.iter().flat_map(|volume| &volume.groups);
         let has_quorum = groups.all(|group| {
-            let there = group.segments.iter().filter(|s| s.health != Health::Away);
+            let there = group
+                .segments
+                .iter()
+                .filter(|s| s.health != SegmentHealthState::Away);
             there.count() >= WRITE_QUORUM
         });
         let has_writers = self.writers().next().is_some() && self.writers().all(leads);
@@ -79,7 +84,10 @@ impl Resource {
 
     /// The number of the resource's copies that are ready: its ready members, plus the healthy segments of its volume.
     pub fn copies_ready(&self) -> usize {
-        let segments = self.volume.as_ref().map_or(0, |v| v.count(Health::Sound));
+        let segments = self
+            .volume
+            .as_ref()
+            .map_or(0, |v| v.count(SegmentHealthState::Sound));
         self.members.iter().filter(|m| is_ready(m)).count() + segments
     }
 }
@@ -112,9 +120,12 @@ fn rows(region: &RegionStatus, is_own: impl Fn(&ResourceStatus) -> bool) -> Vec<
     own.cloned().collect()
 }
 
-fn of_instance(region: &RegionStatus, Stored { id, record, .. }: &Stored<Instance>) -> Resource {
+fn of_instance(
+    region: &RegionStatus,
+    StoredRecord { id, record, .. }: &StoredRecord<Instance>,
+) -> ResourceHealth {
     let is_serving = record.topology.is_serving();
-    Resource {
+    ResourceHealth {
         kind: "db-instance",
         id: id.clone(),
         status: record.status.to_string(),
@@ -124,11 +135,11 @@ fn of_instance(region: &RegionStatus, Stored { id, record, .. }: &Stored<Instanc
     }
 }
 
-fn of_cluster(region: &RegionStatus, cluster: &ClusterStatus) -> Resource {
+fn of_cluster(region: &RegionStatus, cluster: &ClusterStatus) -> ResourceHealth {
     let ids = || cluster.writer.iter().chain(&cluster.readers);
     let is_own = |row: &ResourceStatus| row.kind != "cache-node" && ids().any(|id| *id == row.id);
     let volume = region.volumes.iter().find(|v| v.cluster == cluster.id);
-    Resource {
+    ResourceHealth {
         kind: "db-cluster",
         id: cluster.id.clone(),
         status: cluster.status.clone(),
@@ -138,7 +149,10 @@ fn of_cluster(region: &RegionStatus, cluster: &ClusterStatus) -> Resource {
     }
 }
 
-fn of_cache(region: &RegionStatus, Stored { id, record, .. }: &Stored<Cache>) -> Resource {
+fn of_cache(
+    region: &RegionStatus,
+    StoredRecord { id, record, .. }: &StoredRecord<Cache>,
+) -> ResourceHealth {
     // Match members by endpoint, since an id prefix could also match another cache's members.
     let is_own = |row: &ResourceStatus| {
         let shards = record.topology.shards.values();
@@ -146,7 +160,7 @@ fn of_cache(region: &RegionStatus, Stored { id, record, .. }: &Stored<Cache>) ->
         let at = (row.endpoint_host, row.endpoint_port);
         row.kind == "cache-node" && endpoints.any(|e| (e.host, e.port) == at)
     };
-    Resource {
+    ResourceHealth {
         kind: "cache",
         id: id.clone(),
         status: record.status.of_group().to_owned(),

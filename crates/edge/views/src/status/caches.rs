@@ -1,22 +1,22 @@
 //! The status rows of caches: one for each member, and one for each node's Sentinels.
 
 use quorate_base::NodeId;
-use quorate_control::{Session, Stored};
+use quorate_control::{NodeSession, StoredRecord};
 use quorate_elasticache::model::{
-    Cache, CacheKind, EngineState, Member, MemberNumber, MemberReport, Sentinel, Shard,
-    ShardNumber, WATCH_KEY, WatchReport,
+    Cache, CacheKind, EngineState, MemberNumber, MemberReport, NodeSentinels, SentinelReport,
+    Shard, ShardMember, ShardNumber, WATCH_KEY,
 };
 
 use super::region::{ResourceStatus, SentinelStatus, word};
 
 /// The members of a cache.
 pub(super) fn members<'a>(
-    stored: &Stored<Cache>,
-    session: &impl Fn(&NodeId) -> Option<&'a Session>,
+    stored: &StoredRecord<Cache>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
 ) -> Vec<ResourceStatus> {
     let mut rows = Vec::new();
     for (shard_number, shard) in &stored.record.topology.shards {
-        let reports: Vec<(MemberNumber, &Member, Option<MemberReport>)> = shard
+        let reports: Vec<(MemberNumber, &ShardMember, Option<MemberReport>)> = shard
             .members
             .iter()
             .map(|(number, member)| {
@@ -40,8 +40,8 @@ fn report<'a>(
     cache: &Cache,
     shard: ShardNumber,
     number: MemberNumber,
-    member: &Member,
-    session: &impl Fn(&NodeId) -> Option<&'a Session>,
+    member: &ShardMember,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
 ) -> Option<MemberReport> {
     let session = session(member.node.as_ref()?).filter(|s| s.alive)?;
     let key = MemberReport::key(&cache.resource_id, shard, number);
@@ -49,10 +49,10 @@ fn report<'a>(
 }
 
 fn row(
-    stored: &Stored<Cache>,
+    stored: &StoredRecord<Cache>,
     shard: &Shard,
     (shard_number, number): (ShardNumber, MemberNumber),
-    member: &Member,
+    member: &ShardMember,
     report: Option<&MemberReport>,
     written: Option<u64>,
 ) -> ResourceStatus {
@@ -104,14 +104,15 @@ fn row(
 
 /// Builds the status row of one node's Redis Sentinels, from their record and the node's last report.
 pub(super) fn sentinel<'a>(
-    stored: &Stored<Sentinel>,
-    session: &impl Fn(&NodeId) -> Option<&'a Session>,
+    stored: &StoredRecord<NodeSentinels>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
 ) -> Option<SentinelStatus> {
     let node: NodeId = stored.id.parse().ok()?;
     let observed = session(&node)
         .filter(|session| session.alive)
         .and_then(|session| session.observed.get(WATCH_KEY));
-    let report: Option<WatchReport> = observed.and_then(|bytes| serde_json::from_slice(bytes).ok());
+    let report: Option<SentinelReport> =
+        observed.and_then(|bytes| serde_json::from_slice(bytes).ok());
     Some(SentinelStatus {
         zone: node.zone(),
         node,

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 use serde::Serialize;
 
 use quorate_base::{Epoch, NodeId};
-use quorate_control::{Session, Stored};
+use quorate_control::{NodeSession, StoredRecord};
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster, ClusterMember};
-use quorate_rds::model::KeyLock;
+use quorate_rds::model::KmsKeyLock;
 
 use super::region::{ResourceStatus, engine_word, word};
 
@@ -44,7 +44,7 @@ pub struct ClusterStatus {
 }
 
 /// The status row of an Aurora cluster as a whole.
-pub(super) fn cluster(stored: &Stored<Cluster>) -> ClusterStatus {
+pub(super) fn cluster(stored: &StoredRecord<Cluster>) -> ClusterStatus {
     let cluster = &stored.record;
     ClusterStatus {
         id: stored.id.clone(),
@@ -64,8 +64,8 @@ pub(super) fn cluster(stored: &Stored<Cluster>) -> ClusterStatus {
 
 /// Builds one status row for each DB instance of an Aurora cluster.
 pub(super) fn members<'a>(
-    stored: &Stored<Cluster>,
-    session: &impl Fn(&NodeId) -> Option<&'a Session>,
+    stored: &StoredRecord<Cluster>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
 ) -> Vec<ResourceStatus> {
     let cluster = &stored.record;
     let row = |(id, member): (&String, &ClusterMember)| row(stored, id, member, session);
@@ -74,7 +74,7 @@ pub(super) fn members<'a>(
 
 fn report<'a>(
     member: &ClusterMember,
-    session: &impl Fn(&NodeId) -> Option<&'a Session>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
 ) -> Option<AuroraMemberReport> {
     let session = session(member.node.as_ref()?).filter(|s| s.alive)?;
     let key = AuroraMemberReport::key(&member.resource_id);
@@ -82,10 +82,10 @@ fn report<'a>(
 }
 
 fn row<'a>(
-    stored: &Stored<Cluster>,
+    stored: &StoredRecord<Cluster>,
     id: &str,
     member: &ClusterMember,
-    session: &impl Fn(&NodeId) -> Option<&'a Session>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
 ) -> ResourceStatus {
     let report = report(member, session);
     let session = member.node.as_ref().and_then(session);
@@ -102,7 +102,7 @@ fn row<'a>(
         resource: stored.id.clone(),
         shard: None,
         kind: "db-cluster-member",
-        status: KeyLock::status(cluster.key_lock, member.status.as_str()).to_owned(),
+        status: KmsKeyLock::status(cluster.key_lock, member.status.as_str()).to_owned(),
         role: if writes { "writer" } else { "reader" },
         zone: member.node.as_ref().map(NodeId::zone),
         node: member.node.clone(),

@@ -3,56 +3,62 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_elasticache::model::{Cache, LogDestination};
-use quorate_installation::receivers::{Destination, Receivers};
-use quorate_rds::model::{EventSubscription, Recorded};
+use quorate_installation::delivery_targets::{DeliveryDestination, DeliveryTargets};
+use quorate_rds::model::{EventSubscription, StoredOptions};
 
 use super::RegionStatus;
 
 /// A resource's settings that send events or logs, by their request parameters.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Deliveries(Vec<(&'static str, Destination)>);
+pub(super) struct DeliverySettings(Vec<(&'static str, DeliveryDestination)>);
 
-impl Deliveries {
-    pub(super) fn of_database<'a>(settings: impl IntoIterator<Item = &'a Recorded>) -> Deliveries {
+impl DeliverySettings {
+    pub(super) fn of_database<'a>(
+        settings: impl IntoIterator<Item = &'a StoredOptions>,
+    ) -> DeliverySettings {
         let exports = settings.into_iter().any(|it| !it.log_exports.is_empty());
-        Deliveries(Vec::from_iter(
-            exports.then_some(("EnableCloudwatchLogsExports", Destination::Logs)),
+        DeliverySettings(Vec::from_iter(
+            exports.then_some(("EnableCloudwatchLogsExports", DeliveryDestination::Logs)),
         ))
     }
 
-    pub(super) fn of_cache(cache: &Cache) -> Deliveries {
-        let topic = cache
-            .settings
-            .active_topic()
-            .map(|arn| ("NotificationTopicArn", Destination::Topic(arn.to_owned())));
+    pub(super) fn of_cache(cache: &Cache) -> DeliverySettings {
+        let topic = cache.settings.active_topic().map(|arn| {
+            (
+                "NotificationTopicArn",
+                DeliveryDestination::Topic(arn.to_owned()),
+            )
+        });
         let logs = cache.settings.log_delivery.iter().map(|log| {
             let destination = match log.destination {
-                LogDestination::CloudWatchLogs(_) => Destination::Logs,
-                LogDestination::KinesisFirehose(_) => Destination::Firehose,
+                LogDestination::CloudWatchLogs(_) => DeliveryDestination::Logs,
+                LogDestination::KinesisFirehose(_) => DeliveryDestination::Firehose,
             };
             ("LogDeliveryConfigurations", destination)
         });
-        Deliveries(topic.into_iter().chain(logs).collect())
+        DeliverySettings(topic.into_iter().chain(logs).collect())
     }
 
     /// Lists the enabled RDS event subscriptions. Each has its label in `quorate status`, and the SNS topic to which it sends
     /// events.
-    pub(super) fn of_subscriptions(all: &[Stored<EventSubscription>]) -> Vec<(String, Deliveries)> {
+    pub(super) fn of_subscriptions(
+        all: &[StoredRecord<EventSubscription>],
+    ) -> Vec<(String, DeliverySettings)> {
         all.iter()
             .filter(|it| it.record.is_enabled)
             .map(|it| {
-                let topic = Destination::Topic(it.record.topic.clone());
+                let topic = DeliveryDestination::Topic(it.record.topic.clone());
                 (
                     format!("event subscription {}", it.id),
-                    Deliveries(vec![("SnsTopicArn", topic)]),
+                    DeliverySettings(vec![("SnsTopicArn", topic)]),
                 )
             })
             .collect()
     }
 
-    fn without_receiver(&self, receivers: &Receivers) -> impl Iterator<Item = String> {
+    fn without_receiver(&self, receivers: &DeliveryTargets) -> impl Iterator<Item = String> {
         self.0
             .iter()
             .filter(|(_, destination)| !receivers.reach(destination))
@@ -62,7 +68,7 @@ impl Deliveries {
 
 impl RegionStatus {
     /// For each resource, the settings whose events or logs cannot be delivered to any of these webhooks and forwarded services.
-    pub fn undelivered(&self, receivers: &Receivers) -> BTreeMap<String, BTreeSet<String>> {
+    pub fn undelivered(&self, receivers: &DeliveryTargets) -> BTreeMap<String, BTreeSet<String>> {
         let resources = self.outlines.iter().map(|it| (&it.id, &it.deliveries));
         let subscriptions = self.subscriptions.iter().map(|(name, it)| (name, it));
         let mut all: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
@@ -76,7 +82,7 @@ impl RegionStatus {
 
     /// Adds the [undelivered](Self::undelivered) settings to those without effect. The catalog cannot tell: webhooks and forwarded
     /// services are part of a gateway's own configuration.
-    pub fn mark_undelivered(&mut self, receivers: &Receivers) {
+    pub fn mark_undelivered(&mut self, receivers: &DeliveryTargets) {
         for (name, settings) in self.undelivered(receivers) {
             self.without_effect
                 .entry(name)

@@ -3,13 +3,16 @@
 mod caches;
 mod clusters;
 mod deliveries;
-mod lacks;
+mod missing_redundancy;
 mod multi_az;
-mod outlines;
 mod region;
+mod resource_summaries;
 mod volumes;
 
 pub use clusters::ClusterStatus;
 pub(crate) use clusters::PAUSED;
 pub use region::{NodeStatus, RegionStatus, ResourceStatus, SentinelStatus, region_status};
-pub use volumes::{ClusterVolume, GroupStatus, Health, LogStatus, SegmentStatus, region_volumes};
+pub use volumes::{
+    ClusterVolume, ProtectionGroupStatus, SegmentHealthState, SegmentStatus, VolumeLogStatus,
+    region_volumes,
+};

@@ -1,13 +1,13 @@
 //! The status rows of Multi-AZ DB clusters, which the catalog stores as instance records.
 
-use quorate_control::Stored;
-use quorate_rds::model::{Instance, MemberState, Role, cluster_named};
+use quorate_control::StoredRecord;
+use quorate_rds::model::{Instance, MemberState, TopologyRole, cluster_named};
 
 use super::clusters::ClusterStatus;
 use super::region::ResourceStatus;
 
 /// The status row of a Multi-AZ DB cluster; none for a standalone instance.
-pub(super) fn cluster(stored: &Stored<Instance>) -> Option<ClusterStatus> {
+pub(super) fn cluster(stored: &StoredRecord<Instance>) -> Option<ClusterStatus> {
     let instance = &stored.record;
     let id = cluster_named(&stored.id)?;
     let form = instance.cluster.as_ref()?;
@@ -30,7 +30,7 @@ pub(super) fn cluster(stored: &Stored<Instance>) -> Option<ClusterStatus> {
 }
 
 /// Relabels a Multi-AZ cluster member's status row as the DB instance that users see.
-pub(super) fn named(stored: &Stored<Instance>, row: ResourceStatus) -> ResourceStatus {
+pub(super) fn named(stored: &StoredRecord<Instance>, row: ResourceStatus) -> ResourceStatus {
     let instance = &stored.record;
     let node = row.node.as_ref();
     let form = instance.cluster.as_ref();
@@ -46,7 +46,7 @@ pub(super) fn named(stored: &Stored<Instance>, row: ResourceStatus) -> ResourceS
     ResourceStatus {
         id: its.id.clone(),
         role: match topology.role_of(node) {
-            Some(Role::Primary) => "writer",
+            Some(TopologyRole::Primary) => "writer",
             _ => "reader",
         },
         in_sync: row.in_sync && state == Some(MemberState::Running) && !is_silent,

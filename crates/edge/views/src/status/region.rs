@@ -5,22 +5,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use quorate_base::{Epoch, NodeId, RegionName, ZoneName};
-use quorate_control::{NodeRecord, Remote, Session, Stored};
-use quorate_dynamodb::survey::{Surveyor, TableSurvey};
-use quorate_elasticache::model::{Cache, Sentinel, Watched};
+use quorate_control::{NodeRecord, NodeSession, RemoteCatalog, StoredRecord};
+use quorate_dynamodb::status_report::{TableStatusCollector, TableStatusReport};
+use quorate_elasticache::model::{Cache, NodeSentinels, SentinelCacheView};
 use quorate_installation::network::EXPOSING_SERVICES;
 use quorate_network::NetworkStatus;
-use quorate_rds::blue_green::Deployment;
-use quorate_rds::clusters::model::{Cluster, Volume};
+use quorate_rds::blue_green::BlueGreenDeployment;
+use quorate_rds::clusters::model::{Cluster, VolumeRecord};
 use quorate_rds::global::GlobalCluster;
-use quorate_rds::model::{EventSubscription, Instance, MemberReport, Role, reported_name};
+use quorate_rds::model::{EventSubscription, Instance, MemberReport, TopologyRole, reported_name};
 use quorate_rds::proxies::Proxy;
 
 use super::caches;
 use super::clusters::{self, ClusterStatus};
-use super::deliveries::Deliveries;
+use super::deliveries::DeliverySettings;
 use super::multi_az;
-use super::outlines::{self, Outline};
+use super::resource_summaries::{self, ResourceSummary};
 use super::volumes::{self, ClusterVolume};
 
 /// A snapshot of one region's status: its catalog leader, its nodes and its resources.
@@ -40,19 +40,19 @@ pub struct RegionStatus {
     pub clusters: Vec<ClusterStatus>,
     /// A summary of each resource, for the console.
     #[serde(skip)]
-    pub outlines: Vec<Outline>,
+    pub outlines: Vec<ResourceSummary>,
     /// The settings that are stored but have no effect, by resource.
     pub without_effect: BTreeMap<String, BTreeSet<String>>,
     /// The enabled event subscriptions, by name.
     #[serde(skip)]
-    pub(super) subscriptions: Vec<(String, Deliveries)>,
+    pub(super) subscriptions: Vec<(String, DeliverySettings)>,
     /// The volumes of clusters, which `volume show` prints.
     #[serde(skip)]
     pub volumes: Vec<ClusterVolume>,
     /// The Sentinels that fail caches over, where there are any.
     pub sentinels: Vec<SentinelStatus>,
     /// DynamoDB's tables with their partitions; empty if the nodes were not queried.
-    pub tables: Vec<TableSurvey>,
+    pub tables: Vec<TableStatusReport>,
     /// Floating addresses, security groups, and the endpoints that lack protection.
     pub network: NetworkStatus,
 }
@@ -90,7 +90,7 @@ pub struct SentinelStatus {
     /// The TLS address of the Sentinel for caches with transit encryption.
     pub tls_address: Option<std::net::SocketAddr>,
     /// The Sentinel's report on each cache that it watches; empty while its node is down.
-    pub caches: BTreeMap<String, Watched>,
+    pub caches: BTreeMap<String, SentinelCacheView>,
 }
 
 /// The status of one member of a DB instance, cluster or cache, such as a primary, standby or reader.
@@ -140,8 +140,8 @@ pub struct ResourceStatus {
 /// DynamoDB partitions.
 pub async fn region_status(
     region: &RegionName,
-    remote: &std::sync::Arc<Remote>,
-    surveyor: Option<&Surveyor>,
+    remote: &std::sync::Arc<RemoteCatalog>,
+    surveyor: Option<&TableStatusCollector>,
 ) -> anyhow::Result<RegionStatus> {
     let sessions = remote.sessions().await?;
     let catalog = remote.catalog();
@@ -150,28 +150,28 @@ pub async fn region_status(
     let view = catalog.view();
     let instances = view.list::<Instance>()?;
     let clusters = view.list::<Cluster>()?;
-    let stored_volumes = view.list::<Volume>()?;
+    let stored_volumes = view.list::<VolumeRecord>()?;
     let proxies = view.list::<Proxy>()?;
-    let deployments = view.list::<Deployment>()?;
+    let deployments = view.list::<BlueGreenDeployment>()?;
     let globals = view.list::<GlobalCluster>()?;
     let caches = view.list::<Cache>()?;
-    let sentinels = view.list::<Sentinel>()?;
+    let sentinels = view.list::<NodeSentinels>()?;
     let tables = match surveyor {
         Some(surveyor) => surveyor.survey().await?,
         None => Vec::new(),
     };
     let session = |node: &NodeId| sessions.sessions.iter().find(|s| s.node == *node);
     let network = NetworkStatus::read(view, &sessions, EXPOSING_SERVICES)?;
-    let outlines: Vec<Outline> = (instances.iter().map(outlines::of_instance))
-        .chain(clusters.iter().map(outlines::of_cluster))
-        .chain(proxies.iter().map(outlines::of_proxy))
-        .chain(deployments.iter().map(outlines::of_deployment))
+    let outlines: Vec<ResourceSummary> = (instances.iter().map(resource_summaries::of_instance))
+        .chain(clusters.iter().map(resource_summaries::of_cluster))
+        .chain(proxies.iter().map(resource_summaries::of_proxy))
+        .chain(deployments.iter().map(resource_summaries::of_deployment))
         .chain(
             globals
                 .iter()
-                .filter_map(|it| outlines::of_global(&it.record, region)),
+                .filter_map(|it| resource_summaries::of_global(&it.record, region)),
         )
-        .chain(caches.iter().map(outlines::of_cache))
+        .chain(caches.iter().map(resource_summaries::of_cache))
         .map(|outline| outline.with_undefined_groups(&network))
         .collect();
     Ok(RegionStatus {
@@ -196,9 +196,9 @@ pub async fn region_status(
                     .flat_map(|stored| caches::members(stored, &session)),
             )
             .collect(),
-        without_effect: outlines::without_effect(&outlines),
+        without_effect: resource_summaries::without_effect(&outlines),
         outlines,
-        subscriptions: Deliveries::of_subscriptions(&view.list::<EventSubscription>()?),
+        subscriptions: DeliverySettings::of_subscriptions(&view.list::<EventSubscription>()?),
         volumes: volumes::of_clusters(&clusters, &stored_volumes, &sessions),
         clusters: clusters
             .iter()
@@ -215,8 +215,8 @@ pub async fn region_status(
 }
 
 fn node_status<'a>(
-    stored: Stored<NodeRecord>,
-    session: impl Fn(&NodeId) -> Option<&'a Session>,
+    stored: StoredRecord<NodeRecord>,
+    session: impl Fn(&NodeId) -> Option<&'a NodeSession>,
 ) -> Option<NodeStatus> {
     let node: NodeId = stored.id.parse().ok()?;
     let session = session(&node);
@@ -227,14 +227,14 @@ fn node_status<'a>(
         voter: stored.record.voter,
         silent_ms: session.and_then(|s| s.silent_ms),
         version: stored.record.version,
-        warnings: session.map(Session::warnings).unwrap_or_default(),
+        warnings: session.map(NodeSession::warnings).unwrap_or_default(),
         node,
     })
 }
 
 fn members<'a>(
-    stored: &Stored<Instance>,
-    session: &impl Fn(&NodeId) -> Option<&'a Session>,
+    stored: &StoredRecord<Instance>,
+    session: &impl Fn(&NodeId) -> Option<&'a NodeSession>,
 ) -> Vec<ResourceStatus> {
     let instance = &stored.record;
     let topology = &instance.topology;
@@ -245,9 +245,9 @@ fn members<'a>(
             .and_then(|s| s.observed.get(&MemberReport::key(&instance.resource_id)))
             .and_then(|bytes| serde_json::from_slice(bytes).ok());
         let role = match topology.role_of(node)? {
-            Role::Primary if instance.source.is_some() => "replica",
-            Role::Primary => "primary",
-            Role::Standby => "standby",
+            TopologyRole::Primary if instance.source.is_some() => "replica",
+            TopologyRole::Primary => "primary",
+            TopologyRole::Standby => "standby",
         };
         let row = ResourceStatus {
             id: stored.id.clone(),
@@ -280,7 +280,7 @@ fn members<'a>(
 /// The state that a SQL engine's agent has reported, unless its node warns that it makes no progress.
 pub(super) fn engine_word(
     state: &impl Serialize,
-    session: Option<&Session>,
+    session: Option<&NodeSession>,
     resource_id: &str,
 ) -> String {
     let subject = MemberReport::stall_subject(resource_id);

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use quorate_base::{Epoch, NodeId, ZoneName};
-use quorate_control::{Remote, Session, Sessions, Stored};
+use quorate_control::{NodeSession, NodeSessions, RemoteCatalog, StoredRecord};
 use quorate_rds::clusters::model::{
-    Cluster, Group, Progress, SegmentHealth, SegmentPlace, SegmentReport, Volume, VolumeReport,
-    WriterReport,
+    Cluster, ProtectionGroup, SegmentCopyProgress, SegmentHealth, SegmentPlacement, SegmentReport,
+    VolumeRecord, VolumeReport, VolumeWriterReport,
 };
 use quorate_volume::protocol::{GroupIndex, Lsn, MembershipEpoch, VolumeEpoch, WRITE_QUORUM};
 
@@ -31,14 +31,14 @@ pub struct ClusterVolume {
     /// The capacity of each of the volume's initial protection groups, in bytes.
     pub(crate) group_bytes: u64,
     /// The volume's log positions; none while no writer has it open.
-    pub log: Option<LogStatus>,
+    pub log: Option<VolumeLogStatus>,
     /// Its protection groups.
-    pub groups: Vec<GroupStatus>,
+    pub groups: Vec<ProtectionGroupStatus>,
 }
 
 /// A volume's log positions, as its writer last reported them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct LogStatus {
+pub struct VolumeLogStatus {
     /// The epoch at which the writer has the volume open.
     pub epoch: VolumeEpoch,
     /// The volume complete LSN.
@@ -54,12 +54,12 @@ pub struct LogStatus {
     /// The time of the report, in milliseconds since the volume was opened.
     pub at_ms: u64,
     /// The log's growth per second between the writer's last two reports; none if there was only one.
-    pub rate: Option<LogRate>,
+    pub rate: Option<LogGrowthRate>,
 }
 
 /// The growth rate of an Aurora volume's redo log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct LogRate {
+pub struct LogGrowthRate {
     /// The number of log records that the volume's writer produces each second.
     pub records_per_s: u64,
     /// Payload bytes written each second.
@@ -70,24 +70,24 @@ pub struct LogRate {
 
 /// The status of one protection group of an Aurora volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct GroupStatus {
+pub struct ProtectionGroupStatus {
     /// The protection group's index in the volume.
     pub group: GroupIndex,
     /// The protection group's membership epoch, which grows whenever its set of segments changes.
     pub membership: MembershipEpoch,
     /// The segment that is being replaced, and the one that comes in its place.
-    pub replacement: Option<Replacement>,
+    pub replacement: Option<SegmentReplacement>,
     /// The group's segments: six, or seven while one is being replaced.
     pub segments: Vec<SegmentStatus>,
 }
 
 /// A change of a group's segments that is under way.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Replacement {
+pub struct SegmentReplacement {
     /// The segment that is being replaced.
-    pub outgoing: SegmentPlace,
+    pub outgoing: SegmentPlacement,
     /// The replacement segment.
-    pub incoming: SegmentPlace,
+    pub incoming: SegmentPlacement,
 }
 
 /// The status of one segment, which is one copy of a protection group.
@@ -109,15 +109,15 @@ pub struct SegmentStatus {
     /// How many LSNs the segment lags behind its protection group's durable LSN. None while the segment is unreachable.
     pub behind: Option<u64>,
     /// The segment's health, such as in sync, repairing or unreachable.
-    pub health: Health,
+    pub health: SegmentHealthState,
     /// The progress of the segment's repair, while one is running.
-    pub repair: Option<Progress>,
+    pub repair: Option<SegmentCopyProgress>,
 }
 
 /// A segment's health.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Health {
+pub enum SegmentHealthState {
     /// The segment is in sync with its protection group.
     Sound,
     /// The segment is being filled from its peers for the first time.
@@ -128,22 +128,22 @@ pub enum Health {
     Away,
 }
 
-impl Health {
+impl SegmentHealthState {
     /// All health states.
-    pub const ALL: [Health; 4] = [
-        Health::Sound,
-        Health::Filling,
-        Health::Repairing,
-        Health::Away,
+    pub const ALL: [SegmentHealthState; 4] = [
+        SegmentHealthState::Sound,
+        SegmentHealthState::Filling,
+        SegmentHealthState::Repairing,
+        SegmentHealthState::Away,
     ];
 
     /// The health state's name in the output.
     pub fn as_str(self) -> &'static str {
         match self {
-            Health::Sound => "sound",
-            Health::Filling => "filling",
-            Health::Repairing => "repairing",
-            Health::Away => "away",
+            SegmentHealthState::Sound => "sound",
+            SegmentHealthState::Filling => "filling",
+            SegmentHealthState::Repairing => "repairing",
+            SegmentHealthState::Away => "away",
         }
     }
 }
@@ -151,21 +151,21 @@ impl Health {
 impl ClusterVolume {
     /// Every segment with its group.
     pub fn segments(&self) -> impl Iterator<Item = (GroupIndex, &SegmentStatus)> {
-        let of_group = |group: &GroupStatus| group.group;
+        let of_group = |group: &ProtectionGroupStatus| group.group;
         self.groups
             .iter()
             .flat_map(move |g| g.segments.iter().map(move |s| (of_group(g), s)))
     }
 
     /// The number of segments in this state.
-    pub fn count(&self, health: Health) -> usize {
+    pub fn count(&self, health: SegmentHealthState) -> usize {
         self.segments().filter(|(_, s)| s.health == health).count()
     }
 }
 
-impl LogStatus {
+impl VolumeLogStatus {
     /// The log's growth per second since an earlier report; none when the volume was reopened in between, or no time passed.
-    pub fn rate_since(&self, earlier: &LogStatus) -> Option<LogRate> {
+    pub fn rate_since(&self, earlier: &VolumeLogStatus) -> Option<LogGrowthRate> {
         let passed_ms = self.at_ms.checked_sub(earlier.at_ms).filter(|ms| *ms > 0)?;
         if self.epoch != earlier.epoch {
             return None;
@@ -174,7 +174,7 @@ impl LogStatus {
             let grown = u128::from(after.saturating_sub(before));
             u64::try_from(grown * 1_000 / u128::from(passed_ms)).unwrap_or(u64::MAX)
         };
-        Some(LogRate {
+        Some(LogGrowthRate {
             records_per_s: a_second(self.last.0, earlier.last.0),
             payload_bytes_per_s: a_second(self.payload_bytes, earlier.payload_bytes),
             sent_bytes_per_s: a_second(self.sent_bytes, earlier.sent_bytes),
@@ -182,9 +182,9 @@ impl LogStatus {
     }
 }
 
-impl From<WriterReport> for LogStatus {
-    fn from(report: WriterReport) -> LogStatus {
-        LogStatus {
+impl From<VolumeWriterReport> for VolumeLogStatus {
+    fn from(report: VolumeWriterReport) -> VolumeLogStatus {
+        VolumeLogStatus {
             epoch: report.epoch,
             vcl: report.vcl,
             vdl: report.vdl,
@@ -198,21 +198,21 @@ impl From<WriterReport> for LogStatus {
 }
 
 /// The volumes of a region's clusters.
-pub async fn region_volumes(remote: &Arc<Remote>) -> anyhow::Result<Vec<ClusterVolume>> {
+pub async fn region_volumes(remote: &Arc<RemoteCatalog>) -> anyhow::Result<Vec<ClusterVolume>> {
     let sessions = remote.sessions().await?;
     let catalog = remote.catalog();
     let clusters = catalog.list::<Cluster>().await?;
-    let volumes = catalog.list::<Volume>().await?;
+    let volumes = catalog.list::<VolumeRecord>().await?;
     Ok(of_clusters(&clusters, &volumes, &sessions))
 }
 
 /// The status of these clusters' volumes. Volumes that are not yet placed on nodes are skipped.
 pub(super) fn of_clusters(
-    clusters: &[Stored<Cluster>],
-    volumes: &[Stored<Volume>],
-    sessions: &Sessions,
+    clusters: &[StoredRecord<Cluster>],
+    volumes: &[StoredRecord<VolumeRecord>],
+    sessions: &NodeSessions,
 ) -> Vec<ClusterVolume> {
-    let volume_of = |cluster: &Stored<Cluster>| {
+    let volume_of = |cluster: &StoredRecord<Cluster>| {
         let found = volumes
             .iter()
             .find(|v| v.id == cluster.record.resource_id)?;
@@ -226,7 +226,12 @@ pub(super) fn of_clusters(
     clusters.iter().filter_map(volume_of).collect()
 }
 
-fn survey(id: &str, cluster: &Cluster, volume: &Volume, sessions: &Sessions) -> ClusterVolume {
+fn survey(
+    id: &str,
+    cluster: &Cluster,
+    volume: &VolumeRecord,
+    sessions: &NodeSessions,
+) -> ClusterVolume {
     let reports = reports(&cluster.resource_id, sessions);
     // Ignore reports from an older epoch: a replaced writer may not know yet that it was replaced.
     let writers = reports
@@ -234,7 +239,7 @@ fn survey(id: &str, cluster: &Cluster, volume: &Volume, sessions: &Sessions) -> 
         .filter_map(|(_, report)| report.writer.clone());
     let log = writers
         .max_by_key(|writer| writer.epoch)
-        .map(LogStatus::from);
+        .map(VolumeLogStatus::from);
     let vdl = log.map(|log| log.vdl);
     let groups = (0..).map(GroupIndex).zip(&volume.groups);
     ClusterVolume {
@@ -254,9 +259,9 @@ fn survey(id: &str, cluster: &Cluster, volume: &Volume, sessions: &Sessions) -> 
 }
 
 /// The reports of live nodes on a volume.
-fn reports<'a>(resource_id: &str, sessions: &'a Sessions) -> Vec<(&'a NodeId, VolumeReport)> {
+fn reports<'a>(resource_id: &str, sessions: &'a NodeSessions) -> Vec<(&'a NodeId, VolumeReport)> {
     let key = VolumeReport::key(resource_id);
-    let reported = |session: &'a Session| {
+    let reported = |session: &'a NodeSession| {
         let bytes = session.observed.get(&key)?;
         Some((&session.node, serde_json::from_slice(bytes).ok()?))
     };
@@ -266,11 +271,11 @@ fn reports<'a>(resource_id: &str, sessions: &'a Sessions) -> Vec<(&'a NodeId, Vo
 
 fn group_status(
     index: GroupIndex,
-    group: &Group,
+    group: &ProtectionGroup,
     vdl: Option<Lsn>,
     reports: &[(&NodeId, VolumeReport)],
-) -> GroupStatus {
-    let report_of = |place: &SegmentPlace| -> Option<&SegmentReport> {
+) -> ProtectionGroupStatus {
+    let report_of = |place: &SegmentPlacement| -> Option<&SegmentReport> {
         let mut of_node = reports.iter().filter(|(node, _)| **node == place.node);
         of_node.find_map(|(_, report)| report.segment(index, place.copy))
     };
@@ -283,7 +288,7 @@ fn group_status(
         .iter()
         .filter_map(|(_, report)| Some(report.as_ref()?.scl));
     let complete = complete_of(reached.collect(), vdl);
-    let row = |(place, report): &(&SegmentPlace, Option<&SegmentReport>)| SegmentStatus {
+    let row = |(place, report): &(&SegmentPlacement, Option<&SegmentReport>)| SegmentStatus {
         copy: place.copy,
         node: place.node.clone(),
         zone: place.node.zone(),
@@ -294,21 +299,23 @@ fn group_status(
             .map(|r| !r.log_only),
         behind: report.map(|r| complete.0.saturating_sub(r.scl.0)),
         health: match report.map(|r| r.health) {
-            None => Health::Away,
-            Some(SegmentHealth::Sound) => Health::Sound,
-            Some(SegmentHealth::Filling) => Health::Filling,
-            Some(SegmentHealth::Repairing) => Health::Repairing,
-            Some(SegmentHealth::Lost) => Health::Away,
+            None => SegmentHealthState::Away,
+            Some(SegmentHealth::Sound) => SegmentHealthState::Sound,
+            Some(SegmentHealth::Filling) => SegmentHealthState::Filling,
+            Some(SegmentHealth::Repairing) => SegmentHealthState::Repairing,
+            Some(SegmentHealth::Lost) => SegmentHealthState::Away,
         },
         repair: report.and_then(|r| r.repair),
     };
-    GroupStatus {
+    ProtectionGroupStatus {
         group: index,
         membership: group.epoch,
-        replacement: group.replacement().map(|(incoming, outgoing)| Replacement {
-            outgoing: outgoing.clone(),
-            incoming: incoming.clone(),
-        }),
+        replacement: group
+            .replacement()
+            .map(|(incoming, outgoing)| SegmentReplacement {
+                outgoing: outgoing.clone(),
+                incoming: incoming.clone(),
+            }),
         segments: places.iter().map(row).collect(),
     }
 }
@@ -332,14 +339,14 @@ mod tests {
         format!("us-east-1{letter}-1").parse().unwrap()
     }
 
-    fn place(copy: u32, letter: char) -> SegmentPlace {
+    fn place(copy: u32, letter: char) -> SegmentPlacement {
         let node = node(letter);
-        SegmentPlace { copy, node }
+        SegmentPlacement { copy, node }
     }
 
-    fn group() -> Group {
+    fn group() -> ProtectionGroup {
         let letters = (0..).zip("aabbcc".chars());
-        Group {
+        ProtectionGroup {
             epoch: MembershipEpoch(1),
             sets: vec![letters.map(|(copy, letter)| place(copy, letter)).collect()],
             next_copy: 6,
@@ -364,8 +371,8 @@ mod tests {
         }
     }
 
-    fn log(at_ms: u64, last: u64, payload_bytes: u64) -> LogStatus {
-        LogStatus {
+    fn log(at_ms: u64, last: u64, payload_bytes: u64) -> VolumeLogStatus {
+        VolumeLogStatus {
             epoch: VolumeEpoch(3),
             vcl: Lsn(last),
             vdl: Lsn(last),
@@ -392,12 +399,12 @@ mod tests {
             rows,
             [
                 // Four segments report their LSNs. The highest LSN that a write quorum has is 90, and lag is measured from there.
-                (0, Some(0), Health::Sound),
-                (1, Some(0), Health::Sound),
-                (2, Some(0), Health::Sound),
-                (3, Some(0), Health::Sound),
-                (4, None, Health::Away),
-                (5, None, Health::Away),
+                (0, Some(0), SegmentHealthState::Sound),
+                (1, Some(0), SegmentHealthState::Sound),
+                (2, Some(0), SegmentHealthState::Sound),
+                (3, Some(0), SegmentHealthState::Sound),
+                (4, None, SegmentHealthState::Away),
+                (5, None, SegmentHealthState::Away),
             ]
         );
         assert_eq!(found.replacement, None);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_cipher::Cipher;
 
-use crate::host::faults::Faults;
+use crate::host::faults::InjectedFaults;
 use crate::types::{Voter, VoterId};
 
 /// How long a follower refuses its vote to others after it confirmed a leader, by its own clock.
@@ -93,7 +93,7 @@ pub(crate) const SNAPSHOT_IDLE_MAX: Duration = Duration::from_secs(60);
 
 /// Timeouts and limits of a node's multi-Raft host.
 #[derive(Debug, Clone)]
-pub struct HostConfig {
+pub struct RaftHostConfig {
     /// Encrypts the log and incoming snapshots.
     pub cipher: Cipher,
     /// The interval between a host's heartbeats to each peer host.
@@ -112,12 +112,12 @@ pub struct HostConfig {
     pub follower_delay: Duration,
     /// The injected network and disk faults, for tests and drills.
     #[doc(hidden)]
-    pub faults: Arc<Faults>,
+    pub faults: Arc<InjectedFaults>,
 }
 
-impl Default for HostConfig {
-    fn default() -> HostConfig {
-        HostConfig {
+impl Default for RaftHostConfig {
+    fn default() -> RaftHostConfig {
+        RaftHostConfig {
             cipher: Cipher::ephemeral(),
             pulse_ms: 150,
             silence_ms_min: 900,
@@ -133,7 +133,7 @@ impl Default for HostConfig {
 
 /// The initial voters of a Raft group.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Origin {
+pub struct InitialVoters {
     /// All initial voters, including this one.
     pub voters: Vec<Voter>,
     /// The voter that starts the first election at once.

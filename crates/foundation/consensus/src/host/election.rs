@@ -7,7 +7,7 @@ use crate::types::VoterId;
 
 /// A replica's knowledge of its Raft group's leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Seen {
+pub(crate) enum LeaderKnowledge {
     /// This replica is the leader or is not a voter, so it never starts an election.
     NotMine,
     /// The group has had no leader since this instant.
@@ -26,7 +26,7 @@ pub(crate) enum Seen {
 
 /// A replica's election timeouts, randomized so that not all campaign at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Patience {
+pub(crate) struct ElectionTimeouts {
     /// The normal election timeout: how long the leader's host may be silent, or the Raft group may have no leader.
     pub(crate) silence: Duration,
     /// The election timeout after the leader's process has restarted or exited.
@@ -35,16 +35,18 @@ pub(crate) struct Patience {
 
 /// Decides whether this replica starts an election. `sent_at` is when it last started one.
 pub(crate) fn decide_to_campaign(
-    seen: &Seen,
+    seen: &LeaderKnowledge,
     sent_at: BootTime,
-    patience: Patience,
+    patience: ElectionTimeouts,
     now: BootTime,
 ) -> bool {
     let past = |since: BootTime, wait: Duration| now.since(since.max(sent_at)) >= wait;
     match seen {
-        Seen::NotMine => false,
-        Seen::Nobody { since } | Seen::Leaving { since } => past(*since, patience.silence),
-        Seen::Leader { heard, gone, .. } => {
+        LeaderKnowledge::NotMine => false,
+        LeaderKnowledge::Nobody { since } | LeaderKnowledge::Leaving { since } => {
+            past(*since, patience.silence)
+        }
+        LeaderKnowledge::Leader { heard, gone, .. } => {
             past(*heard, patience.silence)
                 || gone.is_some_and(|since| past(since, patience.restart))
         }
@@ -55,7 +57,7 @@ pub(crate) fn decide_to_campaign(
 mod tests {
     use super::*;
 
-    const PATIENCE: Patience = Patience {
+    const PATIENCE: ElectionTimeouts = ElectionTimeouts {
         silence: Duration::from_millis(1_000),
         restart: Duration::from_millis(100),
     };
@@ -64,8 +66,8 @@ mod tests {
         BootTime::default() + Duration::from_millis(ms)
     }
 
-    fn leader(heard: u64, gone: Option<u64>) -> Seen {
-        Seen::Leader {
+    fn leader(heard: u64, gone: Option<u64>) -> LeaderKnowledge {
+        LeaderKnowledge::Leader {
             leader: 2,
             heard: at(heard),
             gone: gone.map(at),
@@ -76,10 +78,10 @@ mod tests {
     fn a_replica_asks_for_votes_when_its_leader_is_gone() {
         let never = at(0);
         let cases = [
-            (Seen::NotMine, 50_000, false),
-            (Seen::Nobody { since: at(1_000) }, 1_999, false),
-            (Seen::Nobody { since: at(1_000) }, 2_000, true),
-            (Seen::Leaving { since: at(1_000) }, 2_000, true),
+            (LeaderKnowledge::NotMine, 50_000, false),
+            (LeaderKnowledge::Nobody { since: at(1_000) }, 1_999, false),
+            (LeaderKnowledge::Nobody { since: at(1_000) }, 2_000, true),
+            (LeaderKnowledge::Leaving { since: at(1_000) }, 2_000, true),
             (leader(1_000, None), 1_999, false),
             (leader(1_000, None), 2_000, true),
             (leader(1_000, Some(1_000)), 1_099, false),
@@ -96,7 +98,7 @@ mod tests {
 
     #[test]
     fn a_replica_that_just_asked_waits_its_time_again() {
-        let seen = Seen::Nobody { since: at(0) };
+        let seen = LeaderKnowledge::Nobody { since: at(0) };
         assert!(!decide_to_campaign(&seen, at(1_500), PATIENCE, at(2_400)));
         assert!(decide_to_campaign(&seen, at(1_500), PATIENCE, at(2_500)));
     }

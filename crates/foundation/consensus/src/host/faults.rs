@@ -9,13 +9,13 @@ use crate::types::VoterId;
 
 /// The faults injected into one host.
 #[derive(Debug, Default)]
-pub struct Faults {
+pub struct InjectedFaults {
     cut: Mutex<HashSet<VoterId>>,
     syncs_fail: AtomicBool,
     commits_early: AtomicBool,
 }
 
-impl Faults {
+impl InjectedFaults {
     /// Injects a network partition: drops all Raft messages between this host and `peer`, in both directions.
     pub fn cut(&self, peer: VoterId) {
         self.cut.lock().expect("no holder panics").insert(peer);

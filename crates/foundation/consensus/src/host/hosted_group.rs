@@ -10,12 +10,12 @@ use openraft::{ChangeMembers, LogIdOptionExt};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::group::{GroupError, Leadership};
-use crate::host::cell::Cell;
 use crate::host::clock::BootTime;
-use crate::host::hosting::CAUGHT_UP_WITHIN;
-use crate::host::messages::{Answer, Ask};
+use crate::host::messages::{RaftRequest, RaftResponse};
+use crate::host::multi_raft::CAUGHT_UP_WITHIN;
 use crate::host::proposer::Proposal;
 use crate::host::read::ReadPermit;
+use crate::host::replica::GroupReplica;
 use crate::host::types::{GroupId, LogId};
 use crate::types::{Voter, VoterId};
 
@@ -24,7 +24,7 @@ const CHANGE_PAUSE: Duration = Duration::from_millis(20);
 
 /// The replication progress of a Raft group, as this node's replica knows it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Progress {
+pub struct GroupProgress {
     /// On the leader: the index up to which each voter and learner has the leader's log. Empty elsewhere.
     pub matched: BTreeMap<VoterId, u64>,
     /// The index up to which the log is known to be committed and applied here.
@@ -36,14 +36,14 @@ pub struct Progress {
 /// One replica of a group. Cheap to clone.
 #[derive(Clone)]
 pub struct HostedGroup {
-    pub(crate) cell: Arc<Cell>,
+    pub(crate) cell: Arc<GroupReplica>,
 }
 
 /// A handle to the pending result of a submitted Raft command.
 #[must_use]
-pub struct Submitted(oneshot::Receiver<Result<Vec<u8>, GroupError>>);
+pub struct PendingCommand(oneshot::Receiver<Result<Vec<u8>, GroupError>>);
 
-impl Submitted {
+impl PendingCommand {
     /// Waits for the state machine's response, without a timeout.
     ///
     /// # Errors
@@ -98,7 +98,7 @@ impl HostedGroup {
     ///
     /// # Errors
     /// The command was surely not accepted: `NotLeader`, or `Unavailable` when too many wait.
-    pub fn submit(&self, command: Vec<u8>) -> Result<Submitted, GroupError> {
+    pub fn submit(&self, command: Vec<u8>) -> Result<PendingCommand, GroupError> {
         self.cell.leading()?;
         let (answer, waiting) = oneshot::channel();
         let proposal = Proposal { command, answer };
@@ -108,7 +108,7 @@ impl HostedGroup {
                 mpsc::error::TrySendError::Closed(_) => "the replica has stopped",
             }))
         })?;
-        Ok(Submitted(waiting))
+        Ok(PendingCommand(waiting))
     }
 
     /// A permit for a linearizable read: everything acknowledged before the call is applied to the local state machine. The read
@@ -184,7 +184,7 @@ impl HostedGroup {
 
     /// The replication progress of the group's replicas.
     #[must_use]
-    pub fn progress(&self) -> Progress {
+    pub fn progress(&self) -> GroupProgress {
         self.cell.progress()
     }
 
@@ -196,7 +196,7 @@ impl HostedGroup {
 
     /// Whether the Raft group's committed membership is exactly these voters, without learners, as far as this replica knows.
     #[must_use]
-    pub fn is_made_of(&self, voters: &BTreeSet<VoterId>) -> bool {
+    pub fn has_exactly_voters(&self, voters: &BTreeSet<VoterId>) -> bool {
         let server = self.cell.server();
         let server = server.borrow();
         if *server.membership_config.log_id() > *self.cell.applied.borrow() {
@@ -237,21 +237,21 @@ impl HostedGroup {
     async fn change_voters_now(&self, voters: &[Voter]) -> Result<(), GroupError> {
         let raft = &self.cell.raft;
         let wanted: BTreeSet<VoterId> = voters.iter().map(Voter::id).collect();
-        if self.is_made_of(&wanted) {
+        if self.has_exactly_voters(&wanted) {
             return Ok(());
         }
         let present = self.cell.nodes();
         for voter in voters {
             let id = voter.id();
             if present.get(&id) != Some(voter) {
-                self.cut_beginning().await?;
+                self.truncate_log_start().await?;
                 raft.add_learner(id, voter.clone(), false)
                     .await
                     .map_err(write_error)?;
             }
         }
         self.catch_up(&wanted).await?;
-        let _change = Change::begin(&self.cell);
+        let _change = MembershipChangeGuard::begin(&self.cell);
         raft.change_membership(wanted.clone(), false)
             .await
             .map_err(write_error)?;
@@ -286,13 +286,13 @@ impl HostedGroup {
             }
             // Truncate the start of the Raft log, so that empty learners get a snapshot. If an earlier leader added them, this
             // replica's log may still reach back to its first entry.
-            self.cut_beginning().await?;
+            self.truncate_log_start().await?;
             tokio::time::sleep(CHANGE_PAUSE).await;
         }
     }
 
     /// Truncates at least the log's first entry, so that an empty replica gets a snapshot.
-    async fn cut_beginning(&self) -> Result<(), GroupError> {
+    async fn truncate_log_start(&self) -> Result<(), GroupError> {
         let trigger = self.cell.raft.trigger();
         let stopped = |e: Fatal<VoterId>| GroupError::Unavailable(e.to_string());
         while self.cell.log.purged().is_none() {
@@ -309,12 +309,16 @@ impl HostedGroup {
         let cell = &self.cell;
         // Enable openraft's timer: a leader that is no longer a voter steps down only at a tick.
         cell.raft.runtime_config().tick(true);
-        cell.give_way(None);
+        cell.begin_transfer(None);
         let matched = self.progress().matched;
         let furthest = voters.iter().max_by_key(|v| matched.get(&v.id()));
         if let Some(successor) = furthest {
             // Best effort: if the successor misses this request, a normal election follows a second later.
-            let _ = cell.hub.post(successor).ask(cell.id, Ask::Campaign).await;
+            let _ = cell
+                .hub
+                .client_for(successor)
+                .ask(cell.id, RaftRequest::Campaign)
+                .await;
         }
     }
 
@@ -331,12 +335,16 @@ impl HostedGroup {
     ///
     /// # Errors
     /// `Unavailable` when the voter is unknown or does not answer.
-    pub async fn call_to_lead(&self, to: VoterId, timeout: Duration) -> Result<bool, GroupError> {
+    pub async fn ask_to_campaign(
+        &self,
+        to: VoterId,
+        timeout: Duration,
+    ) -> Result<bool, GroupError> {
         let unknown = || GroupError::Unavailable(format!("voter {to} is not in the group"));
         let successor = self.member(to).ok_or_else(unknown)?;
-        let post = self.cell.hub.post(&successor);
-        match tokio::time::timeout(timeout, post.ask(self.cell.id, Ask::Campaign)).await {
-            Ok(Ok(answer)) => Ok(matches!(answer, Answer::Done)),
+        let post = self.cell.hub.client_for(&successor);
+        match tokio::time::timeout(timeout, post.ask(self.cell.id, RaftRequest::Campaign)).await {
+            Ok(Ok(answer)) => Ok(matches!(answer, RaftResponse::Done)),
             Ok(Err(e)) => Err(GroupError::Unavailable(e.to_string())),
             Err(_) => Err(late(timeout)),
         }
@@ -345,17 +353,17 @@ impl HostedGroup {
 
 /// A guard that disables the leader's read lease during a membership change: a quorum of the old voters may not be one of the
 /// new.
-struct Change<'a>(&'a Cell);
+struct MembershipChangeGuard<'a>(&'a GroupReplica);
 
-impl Change<'_> {
-    fn begin(cell: &Cell) -> Change<'_> {
+impl MembershipChangeGuard<'_> {
+    fn begin(cell: &GroupReplica) -> MembershipChangeGuard<'_> {
         cell.changes.fetch_add(1, Ordering::AcqRel);
         cell.log.guard().drop_lease();
-        Change(cell)
+        MembershipChangeGuard(cell)
     }
 }
 
-impl Drop for Change<'_> {
+impl Drop for MembershipChangeGuard<'_> {
     fn drop(&mut self) {
         self.0.changes.fetch_sub(1, Ordering::AcqRel);
     }

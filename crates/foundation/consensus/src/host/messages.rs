@@ -15,28 +15,28 @@ pub(crate) const INSTALL: &str = "groups.snapshot-install";
 
 /// A heartbeat between hosts, with the sender's id and its incarnation, which changes at each process start.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct Pulse {
+pub(crate) struct HostHeartbeat {
     pub(crate) from: VoterId,
     pub(crate) incarnation: u64,
 }
 
 /// A batch of Raft messages from many groups to one peer.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Bundle {
-    pub(crate) from: Pulse,
-    pub(crate) asks: Vec<(GroupId, Ask)>,
+pub(crate) struct RaftMessageBatch {
+    pub(crate) from: HostHeartbeat,
+    pub(crate) asks: Vec<(GroupId, RaftRequest)>,
 }
 
 /// The responses to a batch of Raft messages, in the same order.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct BundleAnswer {
-    pub(crate) from: Pulse,
-    pub(crate) answers: Vec<Answer>,
+pub(crate) struct RaftResponseBatch {
+    pub(crate) from: HostHeartbeat,
+    pub(crate) answers: Vec<RaftResponse>,
 }
 
 /// A request from one replica of a Raft group to another.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum Ask {
+pub(crate) enum RaftRequest {
     /// Raft's `AppendEntries`: asks the replica to store log entries, and tells it the commit index.
     Append(AppendRequest),
     /// Raft's `RequestVote`: asks the replica to vote for a candidate.
@@ -51,7 +51,7 @@ pub(crate) enum Ask {
 
 /// A Raft replica's response to a request from another replica of its group.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum Answer {
+pub(crate) enum RaftResponse {
     /// The replica refused the Raft message, or did not handle it in time.
     Refused(String),
     Append(AppendResponse),
@@ -62,7 +62,7 @@ pub(crate) enum Answer {
 
 /// One chunk of a snapshot transfer.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Piece {
+pub(crate) struct SnapshotChunk {
     pub(crate) from: VoterId,
     pub(crate) group: GroupId,
     pub(crate) transfer: u64,
@@ -72,7 +72,7 @@ pub(crate) struct Piece {
 
 /// A request to install a snapshot whose chunks have all been sent.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Install {
+pub(crate) struct SnapshotInstallRequest {
     pub(crate) from: VoterId,
     pub(crate) group: GroupId,
     pub(crate) transfer: u64,

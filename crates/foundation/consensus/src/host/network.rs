@@ -12,20 +12,20 @@ use openraft::raft::{InstallSnapshotRequest, InstallSnapshotResponse, SnapshotRe
 use openraft::{AnyError, OptionalSend, Snapshot};
 
 use crate::first_election::FirstElection;
-use crate::host::cell::Probe;
 use crate::host::config::{
     APPEND_TIMEOUT_MS, BUSY_NOTICE_DELAY, NOTICE_DELAY, SPARE_FOLLOWER_PAUSE,
 };
 use crate::host::log::GroupLog;
-use crate::host::messages::{Answer, Ask};
-use crate::host::post::{Hub, PeerClient};
+use crate::host::messages::{RaftRequest, RaftResponse};
+use crate::host::peer_client::{PeerClient, PeerClientPool};
+use crate::host::replica::FollowerProbeDeadline;
 use crate::host::send_snapshot::SnapshotSender;
 use crate::host::types::{
     AppendRequest, AppendResponse, GroupId, Types, Vote, VoteRequest, VoteResponse,
 };
 use crate::types::{Voter, VoterId};
 
-type AskError = RPCError<VoterId, Voter, RaftError<VoterId>>;
+type RaftRpcError = RPCError<VoterId, Voter, RaftError<VoterId>>;
 
 /// How long to wait for an unresponsive peer before reporting it to openraft, which then retries.
 const SILENT_WAIT: Duration = Duration::from_millis(APPEND_TIMEOUT_MS - 200);
@@ -35,34 +35,34 @@ const FAILED_RPC_BACKOFF: quorate_base::Backoff = quorate_base::Backoff::from_mi
 const FIRST_VOTE_PAUSES_MS: [u64; 4] = [1, 2, 4, 8];
 
 /// Creates one group's clients for its peers.
-pub(crate) struct Network {
-    pub(crate) hub: Arc<Hub>,
+pub(crate) struct GroupNetworkFactory {
+    pub(crate) hub: Arc<PeerClientPool>,
     pub(crate) group: GroupId,
     pub(crate) log: GroupLog,
-    pub(crate) probe: Arc<Probe>,
+    pub(crate) probe: Arc<FollowerProbeDeadline>,
     pub(crate) first_election: Arc<FirstElection>,
     pub(crate) snapshots: Arc<SnapshotSender>,
 }
 
 /// The RPC client with which one Raft group's replica calls one of its peers.
-pub(crate) struct Peer {
-    hub: Arc<Hub>,
+pub(crate) struct GroupPeerClient {
+    hub: Arc<PeerClientPool>,
     post: Arc<PeerClient>,
     silence: Duration,
     log: GroupLog,
     first_election: Arc<FirstElection>,
     group: GroupId,
-    probe: Arc<Probe>,
+    probe: Arc<FollowerProbeDeadline>,
     snapshots: Arc<SnapshotSender>,
 }
 
-impl RaftNetworkFactory<Types> for Network {
-    type Network = Peer;
+impl RaftNetworkFactory<Types> for GroupNetworkFactory {
+    type Network = GroupPeerClient;
 
-    async fn new_client(&mut self, _: VoterId, voter: &Voter) -> Peer {
-        Peer {
+    async fn new_client(&mut self, _: VoterId, voter: &Voter) -> GroupPeerClient {
+        GroupPeerClient {
             hub: self.hub.clone(),
-            post: self.hub.post(voter),
+            post: self.hub.client_for(voter),
             silence: self.hub.silence,
             log: self.log.clone(),
             group: self.group,
@@ -74,20 +74,20 @@ impl RaftNetworkFactory<Types> for Network {
 }
 
 /// Reports an RPC error as `Unreachable`, the only kind after which openraft backs off.
-fn unreachable(e: &(impl std::error::Error + 'static)) -> AskError {
+fn unreachable(e: &(impl std::error::Error + 'static)) -> RaftRpcError {
     RPCError::Unreachable(Unreachable::new(e))
 }
 
-fn refused(why: String) -> AskError {
+fn refused(why: String) -> RaftRpcError {
     unreachable(&AnyError::error(why))
 }
 
-impl RaftNetwork<Types> for Peer {
+impl RaftNetwork<Types> for GroupPeerClient {
     async fn append_entries(
         &mut self,
         rpc: AppendRequest,
         _: RPCOption,
-    ) -> Result<AppendResponse, AskError> {
+    ) -> Result<AppendResponse, RaftRpcError> {
         self.first_election.end();
         let reachable = self.post.reachable(self.silence);
         if tokio::time::timeout(SILENT_WAIT, reachable).await.is_err() {
@@ -100,12 +100,13 @@ impl RaftNetwork<Types> for Peer {
         // An empty Raft append only carries the commit index, so send it without waiting for a reply. Heartbeats between the hosts
         // already show that the leader is alive.
         if rpc.entries.is_empty() && !self.probe.is_wanted() {
-            self.post.notice(self.group, rpc, self.notice_delay());
+            self.post
+                .send_commit_index(self.group, rpc, self.notice_delay());
             return Ok(AppendResponse::Success);
         }
         let last = rpc.entries.last().map(|entry| entry.log_id);
-        match self.post.ask(self.group, Ask::Append(rpc)).await {
-            Ok(Answer::Append(answer)) => {
+        match self.post.ask(self.group, RaftRequest::Append(rpc)).await {
+            Ok(RaftResponse::Append(answer)) => {
                 // Pause if the commit's quorum did not need this follower. openraft sends it nothing until this call returns, so
                 // its next batch of entries grows.
                 if answer.is_success()
@@ -116,7 +117,7 @@ impl RaftNetwork<Types> for Peer {
                 }
                 Ok(answer)
             }
-            Ok(Answer::Refused(why)) => Err(refused(why)),
+            Ok(RaftResponse::Refused(why)) => Err(refused(why)),
             Ok(_) => Err(refused(String::from(
                 "the answer does not match the request",
             ))),
@@ -153,7 +154,7 @@ impl RaftNetwork<Types> for Peer {
             .map_err(|why| StreamingError::Unreachable(Unreachable::new(&AnyError::error(why))))
     }
 
-    async fn vote(&mut self, rpc: VoteRequest, _: RPCOption) -> Result<VoteResponse, AskError> {
+    async fn vote(&mut self, rpc: VoteRequest, _: RPCOption) -> Result<VoteResponse, RaftRpcError> {
         let ask = || self.ask_vote(&rpc);
         self.first_election
             .request_vote(self.post.peer.id(), rpc.last_log_id, ask)
@@ -165,10 +166,10 @@ impl RaftNetwork<Types> for Peer {
     }
 }
 
-impl Peer {
+impl GroupPeerClient {
     fn notice_delay(&self) -> Duration {
         let cell = self.hub.registry.get(self.group);
-        if cell.is_some_and(|cell| cell.more_waits()) {
+        if cell.is_some_and(|cell| cell.has_queued_proposals()) {
             NOTICE_DELAY
         } else if self.log.is_busy() {
             BUSY_NOTICE_DELAY
@@ -177,24 +178,30 @@ impl Peer {
         }
     }
 
-    async fn ask_vote(&self, rpc: &VoteRequest) -> Result<VoteResponse, AskError> {
+    async fn ask_vote(&self, rpc: &VoteRequest) -> Result<VoteResponse, RaftRpcError> {
         let own_last = rpc.last_log_id;
-        let mut answer = self.post.ask(self.group, Ask::Vote(rpc.clone())).await;
+        let mut answer = self
+            .post
+            .ask(self.group, RaftRequest::Vote(rpc.clone()))
+            .await;
         for pause_ms in FIRST_VOTE_PAUSES_MS {
-            if rpc.vote.leader_id.term > 1 || !matches!(answer, Ok(Answer::Refused(_))) {
+            if rpc.vote.leader_id.term > 1 || !matches!(answer, Ok(RaftResponse::Refused(_))) {
                 break;
             }
             tokio::time::sleep(Duration::from_millis(pause_ms)).await;
-            answer = self.post.ask(self.group, Ask::Vote(rpc.clone())).await;
+            answer = self
+                .post
+                .ask(self.group, RaftRequest::Vote(rpc.clone()))
+                .await;
         }
         match answer {
-            Ok(Answer::Vote(answer)) => {
+            Ok(RaftResponse::Vote(answer)) => {
                 if !answer.vote_granted && answer.last_log_id > own_last {
                     self.post.note_outranked(self.group);
                 }
                 Ok(answer)
             }
-            Ok(Answer::Refused(why)) => Err(refused(why)),
+            Ok(RaftResponse::Refused(why)) => Err(refused(why)),
             Ok(_) => Err(refused(String::from(
                 "the answer does not match the request",
             ))),

@@ -5,19 +5,19 @@ use std::io;
 use tokio::sync::watch;
 
 /// A flag that is set for good when the host's storage fails.
-pub(crate) struct Poison {
+pub(crate) struct PoisonFlag {
     why: watch::Sender<Option<String>>,
 }
 
-impl Default for Poison {
-    fn default() -> Poison {
-        Poison {
+impl Default for PoisonFlag {
+    fn default() -> PoisonFlag {
+        PoisonFlag {
             why: watch::Sender::new(None),
         }
     }
 }
 
-impl Poison {
+impl PoisonFlag {
     pub(crate) fn set(&self, why: &str) {
         let first = self.why.send_if_modified(|seen| {
             let first = seen.is_none();

@@ -13,21 +13,21 @@ use openraft::raft::responder::Responder;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::group::GroupError;
-use crate::host::cell::Cell;
 use crate::host::config::{COMMANDS_PER_ENTRY_MAX, ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES_MAX};
-use crate::host::types::{Payload, Types};
+use crate::host::replica::GroupReplica;
+use crate::host::types::{EntryCommands, Types};
 
-type Written = <OneshotResponder<Types> as Responder<Types>>::Receiver;
-type Waiting = oneshot::Sender<Result<Vec<u8>, GroupError>>;
+type ClientWriteReceiver = <OneshotResponder<Types> as Responder<Types>>::Receiver;
+type ProposalResponder = oneshot::Sender<Result<Vec<u8>, GroupError>>;
 
 /// A proposed command, and the channel for its response.
 pub(crate) struct Proposal {
     pub(crate) command: Vec<u8>,
-    pub(crate) answer: Waiting,
+    pub(crate) answer: ProposalResponder,
 }
 
 /// Takes proposals until the group is stopped.
-pub(crate) async fn run(cell: Weak<Cell>, mut proposals: mpsc::Receiver<Proposal>) {
+pub(crate) async fn run(cell: Weak<GroupReplica>, mut proposals: mpsc::Receiver<Proposal>) {
     let places = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT_MAX));
     let mut held = None;
     loop {
@@ -67,7 +67,7 @@ fn gather(
     (batch, None)
 }
 
-async fn submit(cell: &Arc<Cell>, batch: Vec<Proposal>, place: OwnedSemaphorePermit) {
+async fn submit(cell: &Arc<GroupReplica>, batch: Vec<Proposal>, place: OwnedSemaphorePermit) {
     let mut commands = Vec::with_capacity(batch.len());
     let mut waiting = Vec::with_capacity(batch.len());
     for proposal in batch {
@@ -83,7 +83,7 @@ async fn submit(cell: &Arc<Cell>, batch: Vec<Proposal>, place: OwnedSemaphorePer
     if let Err(e) = cell.leading() {
         return refuse(waiting, &e);
     }
-    let (payload, logged) = Payload::of(&commands).tracked();
+    let (payload, logged) = EntryCommands::of(&commands).tracked();
     match cell.raft.client_write_ff(payload).await {
         Ok(written) => {
             tokio::spawn(answer(written, logged, waiting, place));
@@ -93,9 +93,9 @@ async fn submit(cell: &Arc<Cell>, batch: Vec<Proposal>, place: OwnedSemaphorePer
 }
 
 async fn answer(
-    written: Written,
+    written: ClientWriteReceiver,
     logged: Arc<AtomicBool>,
-    waiting: Vec<Waiting>,
+    waiting: Vec<ProposalResponder>,
     _place: OwnedSemaphorePermit,
 ) {
     let written: Result<ClientWriteResult<Types>, _> = written.await;
@@ -118,7 +118,7 @@ async fn answer(
     refuse(waiting, &error);
 }
 
-fn refuse(waiting: Vec<Waiting>, e: &GroupError) {
+fn refuse(waiting: Vec<ProposalResponder>, e: &GroupError) {
     for waiting in waiting {
         // The caller may have timed out.
         let _ = waiting.send(Err(e.clone()));

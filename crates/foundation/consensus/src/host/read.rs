@@ -12,10 +12,10 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 use crate::group::GroupError;
-use crate::host::cell::Cell;
 use crate::host::clock::BootTime;
 use crate::host::config::{CONFIRM_TIMEOUT, LEASE, LEASE_RENEWED_BELOW};
-use crate::host::messages::{Answer, Ask};
+use crate::host::messages::{RaftRequest, RaftResponse};
+use crate::host::replica::GroupReplica;
 use crate::host::types::{LeaderId, StoredMembership};
 use crate::types::VoterId;
 
@@ -25,7 +25,7 @@ const ROUND_PAUSE: Duration = Duration::from_millis(25);
 /// A permit to read a leader's state machine. The result counts only if the permit is still valid afterwards.
 #[derive(Clone)]
 pub struct ReadPermit {
-    cell: Arc<Cell>,
+    cell: Arc<GroupReplica>,
     leader: LeaderId,
     epoch: u64,
     until: BootTime,
@@ -50,7 +50,7 @@ fn is_quorum(membership: &StoredMembership, granted: &BTreeSet<VoterId>) -> bool
             .all(|set| 2 * set.intersection(granted).count() > set.len())
 }
 
-impl Cell {
+impl GroupReplica {
     /// Waits for a permit for a linearizable read. The caller applies the timeout.
     pub(crate) async fn read_permit(self: &Arc<Self>) -> Result<ReadPermit, GroupError> {
         loop {
@@ -158,10 +158,10 @@ impl Cell {
             if *id != self.own() && membership.voter_ids().any(|voter| voter == *id) {
                 let id = *id;
                 let group = self.id;
-                let post = self.hub.post(voter);
+                let post = self.hub.client_for(voter);
                 calls.spawn(async move {
-                    let answer = post.ask(group, Ask::Confirm(leader)).await;
-                    matches!(answer, Ok(Answer::Done)).then_some(id)
+                    let answer = post.ask(group, RaftRequest::Confirm(leader)).await;
+                    matches!(answer, Ok(RaftResponse::Done)).then_some(id)
                 });
             }
         }

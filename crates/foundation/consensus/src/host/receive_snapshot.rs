@@ -16,11 +16,11 @@ use quorate_cipher::{Cipher, EncryptingWriter};
 use crate::host::blocking;
 use crate::host::clock::BootTime;
 use crate::host::config::SNAPSHOT_IDLE_MAX;
-use crate::host::messages::Piece;
+use crate::host::messages::SnapshotChunk;
 use crate::host::snapshot_file::SnapshotFile;
 use crate::host::types::GroupId;
 
-struct Transfer {
+struct IncomingSnapshot {
     id: u64,
     snapshot: SnapshotFile,
     file: EncryptingWriter<File>,
@@ -30,20 +30,20 @@ struct Transfer {
 
 /// A host's incoming snapshot transfers. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Incoming {
+pub(crate) struct SnapshotReceiver {
     folder: PathBuf,
     cipher: Cipher,
-    transfers: Arc<Mutex<HashMap<GroupId, Transfer>>>,
+    transfers: Arc<Mutex<HashMap<GroupId, IncomingSnapshot>>>,
 }
 
-impl Incoming {
+impl SnapshotReceiver {
     /// Starts with an empty `folder`: what is in it was left by transfers that ended with the host.
-    pub(crate) fn open(folder: &Path, cipher: &Cipher) -> io::Result<Incoming> {
+    pub(crate) fn open(folder: &Path, cipher: &Cipher) -> io::Result<SnapshotReceiver> {
         match std::fs::remove_dir_all(folder) {
             Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
             _ => std::fs::create_dir_all(folder)?,
         }
-        Ok(Incoming {
+        Ok(SnapshotReceiver {
             folder: folder.to_owned(),
             cipher: cipher.clone(),
             transfers: Arc::default(),
@@ -51,13 +51,13 @@ impl Incoming {
     }
 
     /// Stores a snapshot chunk. The first chunk of a transfer aborts the group's previous transfer.
-    pub(crate) async fn take(&self, piece: Piece) -> Result<(), String> {
+    pub(crate) async fn take(&self, piece: SnapshotChunk) -> Result<(), String> {
         let incoming = self.clone();
         let taken = blocking::run(move || incoming.take_now(&piece)).await;
         taken.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
     }
 
-    fn take_now(&self, piece: &Piece) -> io::Result<()> {
+    fn take_now(&self, piece: &SnapshotChunk) -> io::Result<()> {
         let mut transfer = self.taken_out(piece)?;
         if transfer.length != piece.offset {
             return Err(io::Error::other("a piece is missing"));
@@ -71,7 +71,7 @@ impl Incoming {
     }
 
     /// Removes a snapshot transfer from the table while a chunk is written, so that an error drops the transfer and its file.
-    fn taken_out(&self, piece: &Piece) -> io::Result<Transfer> {
+    fn taken_out(&self, piece: &SnapshotChunk) -> io::Result<IncomingSnapshot> {
         let earlier = self.lock().remove(&piece.group);
         if piece.offset > 0 {
             return earlier
@@ -81,7 +81,7 @@ impl Incoming {
         drop(earlier);
         let name = format!("in-{}-{:016x}", piece.group.0, piece.transfer);
         let (snapshot, file) = SnapshotFile::create(&self.folder.join(name), &self.cipher)?;
-        Ok(Transfer {
+        Ok(IncomingSnapshot {
             id: piece.transfer,
             snapshot,
             file,
@@ -117,7 +117,7 @@ impl Incoming {
             .retain(|_, transfer| now.since(transfer.touched) < SNAPSHOT_IDLE_MAX);
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<GroupId, Transfer>> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<GroupId, IncomingSnapshot>> {
         self.transfers.lock().expect("no holder panics")
     }
 }
@@ -127,8 +127,8 @@ mod tests {
     use super::*;
     use crate::host::snapshot_file::read_snapshot;
 
-    fn piece(transfer: u64, offset: u64, bytes: &'static [u8]) -> Piece {
-        Piece {
+    fn piece(transfer: u64, offset: u64, bytes: &'static [u8]) -> SnapshotChunk {
+        SnapshotChunk {
             from: 1,
             group: GroupId(7),
             transfer,
@@ -145,7 +145,7 @@ mod tests {
     fn an_interrupted_transfer_leaves_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path().join("snapshots");
-        let incoming = Incoming::open(&folder, &Cipher::ephemeral()).unwrap();
+        let incoming = SnapshotReceiver::open(&folder, &Cipher::ephemeral()).unwrap();
         incoming.take_now(&piece(1, 0, b"half")).unwrap();
         incoming.take_now(&piece(2, 0, b"wh")).unwrap();
         assert_eq!(files(&folder), 1, "a second transfer ends the first");
@@ -163,7 +163,7 @@ mod tests {
         assert_eq!(files(&folder), 0);
 
         std::fs::write(folder.join("in-7-left"), b"by a crash").unwrap();
-        Incoming::open(&folder, &Cipher::ephemeral()).unwrap();
+        SnapshotReceiver::open(&folder, &Cipher::ephemeral()).unwrap();
         assert_eq!(files(&folder), 0);
     }
 
@@ -171,7 +171,7 @@ mod tests {
     fn a_whole_transfer_is_handed_over() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path().join("snapshots");
-        let incoming = Incoming::open(&folder, &Cipher::ephemeral()).unwrap();
+        let incoming = SnapshotReceiver::open(&folder, &Cipher::ephemeral()).unwrap();
         incoming.take_now(&piece(1, 0, b"wh")).unwrap();
         incoming.take_now(&piece(1, 2, b"ole")).unwrap();
         let snapshot = incoming.finish(GroupId(7), 1, 5).unwrap();

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
-use crate::host::cell::Cell;
+use crate::host::replica::GroupReplica;
 use crate::host::types::GroupId;
 use crate::types::VoterId;
 
@@ -13,17 +13,17 @@ const GREETING_PAUSE: Duration = Duration::from_millis(1);
 
 /// The replicas of Raft groups that run on this host, by group number.
 #[derive(Default)]
-pub(crate) struct Registry {
-    cells: RwLock<HashMap<GroupId, Arc<Cell>>>,
+pub(crate) struct GroupRegistry {
+    cells: RwLock<HashMap<GroupId, Arc<GroupReplica>>>,
 }
 
-impl Registry {
-    pub(crate) fn get(&self, id: GroupId) -> Option<Arc<Cell>> {
+impl GroupRegistry {
+    pub(crate) fn get(&self, id: GroupId) -> Option<Arc<GroupReplica>> {
         let cells = self.cells.read().expect("no holder panics");
         cells.get(&id).cloned()
     }
 
-    pub(crate) fn all(&self) -> Vec<Arc<Cell>> {
+    pub(crate) fn all(&self) -> Vec<Arc<GroupReplica>> {
         let cells = self.cells.read().expect("no holder panics");
         cells.values().cloned().collect()
     }
@@ -32,18 +32,18 @@ impl Registry {
         self.cells.read().expect("no holder panics").len()
     }
 
-    pub(crate) fn insert(&self, cell: Arc<Cell>) {
+    pub(crate) fn insert(&self, cell: Arc<GroupReplica>) {
         let mut cells = self.cells.write().expect("no holder panics");
         cells.insert(cell.id, cell);
     }
 
-    pub(crate) fn remove(&self, id: GroupId) -> Option<Arc<Cell>> {
+    pub(crate) fn remove(&self, id: GroupId) -> Option<Arc<GroupReplica>> {
         let mut cells = self.cells.write().expect("no holder panics");
         cells.remove(&id)
     }
 
     /// After a peer has restarted, sends it a heartbeat from each group that this host leads, one at a time.
-    pub(crate) fn greet(&self, peer: VoterId) {
+    pub(crate) fn heartbeat_restarted_peer(&self, peer: VoterId) {
         let led: Vec<_> = self
             .all()
             .into_iter()

@@ -9,27 +9,27 @@ use tokio::sync::Semaphore;
 
 use quorate_cipher::{ScratchFile, ScratchReader};
 
-use crate::host::applied::Mark;
 use crate::host::blocking;
 use crate::host::config::{
     SNAPSHOT_LOAD_TIMEOUT, SNAPSHOT_PIECE_BYTES, SNAPSHOT_PIECE_TIMEOUT, SNAPSHOTS_SENT_MAX,
 };
-use crate::host::machine::DurableMachine;
-use crate::host::messages::{INSTALL, Install, PIECE, Piece};
-use crate::host::post::Hub;
+use crate::host::machine_adapter::AppliedPosition;
+use crate::host::messages::{INSTALL, PIECE, SnapshotChunk, SnapshotInstallRequest};
+use crate::host::peer_client::PeerClientPool;
+use crate::host::state_machine::DurableStateMachine;
 use crate::host::types::{GroupId, Vote};
 use crate::types::Voter;
 
 /// Sends snapshots of a host's groups, a few at a time.
 pub(crate) struct SnapshotSender {
-    hub: Weak<Hub>,
+    hub: Weak<PeerClientPool>,
     folder: PathBuf,
     places: Semaphore,
 }
 
 impl SnapshotSender {
     /// Creates the sender of Raft snapshots. It keeps each snapshot's file in `folder` during the transfer.
-    pub(crate) fn new(hub: &Arc<Hub>, folder: PathBuf) -> SnapshotSender {
+    pub(crate) fn new(hub: &Arc<PeerClientPool>, folder: PathBuf) -> SnapshotSender {
         SnapshotSender {
             hub: Arc::downgrade(hub),
             folder,
@@ -57,7 +57,7 @@ impl SnapshotSender {
             .map_err(|e| e.to_string())?
             .map_err(|e| e.to_string())?;
         let length = send_pieces(&hub, group, peer, transfer, &file).await?;
-        let install = Install {
+        let install = SnapshotInstallRequest {
             from: hub.pulse.from,
             group,
             transfer,
@@ -73,17 +73,20 @@ impl SnapshotSender {
     }
 }
 
-fn write_out(machine: &dyn DurableMachine, folder: &Path) -> io::Result<(ScratchFile, Mark)> {
+fn write_out(
+    machine: &dyn DurableStateMachine,
+    folder: &Path,
+) -> io::Result<(ScratchFile, AppliedPosition)> {
     let writing = ScratchFile::new_in(folder)?;
     let mut out = io::BufWriter::with_capacity(1 << 18, writing);
     let mark = machine.write_snapshot(&mut out)?;
     let file = out.into_inner()?;
-    let mark = Mark::from_bytes(&mark).map_err(io::Error::other)?;
+    let mark = AppliedPosition::from_bytes(&mark).map_err(io::Error::other)?;
     Ok((file, mark))
 }
 
 async fn send_pieces(
-    hub: &Hub,
+    hub: &PeerClientPool,
     group: GroupId,
     peer: &Voter,
     transfer: u64,
@@ -104,7 +107,7 @@ async fn send_pieces(
         if length == 0 && offset > 0 {
             return Ok(offset);
         }
-        let piece = Piece {
+        let piece = SnapshotChunk {
             from: hub.pulse.from,
             group,
             transfer,

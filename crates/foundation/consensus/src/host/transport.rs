@@ -4,48 +4,48 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_region::transport::{CallError, Caller};
+use quorate_region::transport::{RpcClient, RpcError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::types::Voter;
 
 /// The future of an RPC response in a simulated network.
-pub type Carried = Pin<Box<dyn Future<Output = Result<Vec<u8>, CallError>> + Send>>;
+pub type SimulatedRpcFuture = Pin<Box<dyn Future<Output = Result<Vec<u8>, RpcError>> + Send>>;
 
-/// A simulated network. Its requests are handled by `Host::receive` on the other side.
-pub trait Network: Send + Sync {
+/// A simulated network. Its requests are handled by `MultiRaftHost::receive` on the other side.
+pub trait SimulatedRaftNetwork: Send + Sync {
     /// Delivers a request to `to`. The response may come late or never.
-    fn carry(&self, to: &Voter, method: &'static str, question: Vec<u8>) -> Carried;
+    fn carry(&self, to: &Voter, method: &'static str, question: Vec<u8>) -> SimulatedRpcFuture;
 }
 
 /// The transport of a multi-Raft host's RPCs: real or simulated.
-pub(crate) enum Transport {
-    Caller(Arc<Caller>),
-    Simulated(Arc<dyn Network>),
+pub(crate) enum RaftTransport {
+    Caller(Arc<RpcClient>),
+    Simulated(Arc<dyn SimulatedRaftNetwork>),
 }
 
-impl Transport {
+impl RaftTransport {
     pub(crate) fn is_muted(&self) -> bool {
-        matches!(self, Transport::Caller(caller) if caller.is_muted())
+        matches!(self, RaftTransport::Caller(caller) if caller.is_muted())
     }
 
-    /// As `Caller::call`.
+    /// As `RpcClient::call`.
     pub(crate) async fn call<Q: Serialize, A: DeserializeOwned>(
         &self,
         to: &Voter,
         method: &'static str,
         question: &Q,
         timeout: Duration,
-    ) -> Result<A, CallError> {
+    ) -> Result<A, RpcError> {
         match self {
-            Transport::Caller(caller) => {
+            RaftTransport::Caller(caller) => {
                 caller
                     .call(&to.node, to.address, method, question, timeout)
                     .await
             }
-            Transport::Simulated(network) => {
-                let no_answer = |why: String| CallError::NoAnswer {
+            RaftTransport::Simulated(network) => {
+                let no_answer = |why: String| RpcError::NoAnswer {
                     node: to.node.clone(),
                     why,
                 };

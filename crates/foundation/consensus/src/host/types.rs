@@ -24,15 +24,15 @@ openraft::declare_raft_types!(
     /// openraft's type configuration for a host's groups. A log entry holds several commands, and its response their answers, all
     /// as opaque bytes.
     pub(crate) Types:
-        D = Payload,
-        R = Answers,
+        D = EntryCommands,
+        R = CommandResponses,
         NodeId = VoterId,
         Node = Voter,
         Entry = openraft::Entry<Types>,
         SnapshotData = SnapshotFile,
 );
 
-pub(crate) type Entry = openraft::Entry<Types>;
+pub(crate) type HostedLogEntry = openraft::Entry<Types>;
 pub(crate) type LogId = openraft::LogId<VoterId>;
 pub(crate) type LeaderId = openraft::LeaderId<VoterId>;
 pub(crate) type Vote = openraft::Vote<VoterId>;
@@ -48,13 +48,13 @@ pub(crate) type VoteResponse = openraft::raft::VoteResponse<VoterId>;
 /// The commands of one entry: each its length (4 bytes, little-endian) and its bytes. Cheap to clone, because every entry goes to
 /// the disk, to each follower and to the state machine.
 #[derive(Clone, Default)]
-pub(crate) struct Payload {
+pub(crate) struct EntryCommands {
     bytes: Bytes,
     logged: Option<Arc<AtomicBool>>,
 }
 
-impl Payload {
-    pub(crate) fn of(commands: &[impl AsRef<[u8]>]) -> Payload {
+impl EntryCommands {
+    pub(crate) fn of(commands: &[impl AsRef<[u8]>]) -> EntryCommands {
         let length = commands.iter().map(|c| 4 + c.as_ref().len()).sum();
         let mut bytes = Vec::with_capacity(length);
         for command in commands {
@@ -63,14 +63,14 @@ impl Payload {
             bytes.extend_from_slice(&length.to_le_bytes());
             bytes.extend_from_slice(command);
         }
-        Payload {
+        EntryCommands {
             bytes: bytes.into(),
             logged: None,
         }
     }
 
     /// Attaches a flag that shows later whether this payload ever reached the local log.
-    pub(crate) fn tracked(mut self) -> (Payload, Arc<AtomicBool>) {
+    pub(crate) fn tracked(mut self) -> (EntryCommands, Arc<AtomicBool>) {
         let logged = Arc::new(AtomicBool::new(false));
         self.logged = Some(logged.clone());
         (self, logged)
@@ -100,27 +100,27 @@ impl Payload {
     }
 }
 
-impl fmt::Debug for Payload {
+impl fmt::Debug for EntryCommands {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes of commands", self.bytes.len())
     }
 }
 
-impl fmt::Display for Payload {
+impl fmt::Display for EntryCommands {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)
     }
 }
 
-impl Serialize for Payload {
+impl Serialize for EntryCommands {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         self.bytes.serialize(to)
     }
 }
 
-impl<'de> Deserialize<'de> for Payload {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Payload, D::Error> {
-        Ok(Payload {
+impl<'de> Deserialize<'de> for EntryCommands {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<EntryCommands, D::Error> {
+        Ok(EntryCommands {
             bytes: Bytes::deserialize(from)?,
             logged: None,
         })
@@ -129,15 +129,15 @@ impl<'de> Deserialize<'de> for Payload {
 
 /// The state machine's answers to a Raft log entry, one for each of its commands.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Answers(pub(crate) Vec<Vec<u8>>);
+pub(crate) struct CommandResponses(pub(crate) Vec<Vec<u8>>);
 
-impl fmt::Debug for Answers {
+impl fmt::Debug for CommandResponses {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} answers", self.0.len())
     }
 }
 
-impl fmt::Display for Answers {
+impl fmt::Display for CommandResponses {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)
     }
@@ -151,25 +151,25 @@ mod tests {
     proptest! {
         #[test]
         fn commands_come_back_as_they_were(commands: Vec<Vec<u8>>) {
-            let payload = Payload::of(&commands);
+            let payload = EntryCommands::of(&commands);
             let sent = postcard::to_vec(&payload).unwrap();
-            let received: Payload = postcard::from_bytes(&sent).unwrap();
+            let received: EntryCommands = postcard::from_bytes(&sent).unwrap();
             prop_assert_eq!(received.commands().unwrap(), commands.iter().map(Vec::as_slice).collect::<Vec<_>>());
         }
 
         #[test]
         fn damaged_commands_are_reported_not_read(bytes: Vec<u8>) {
-            let payload = Payload { bytes: bytes.into(), logged: None };
+            let payload = EntryCommands { bytes: bytes.into(), logged: None };
             if let Some(commands) = payload.commands() {
-                prop_assert_eq!(Payload::of(&commands).bytes, payload.bytes);
+                prop_assert_eq!(EntryCommands::of(&commands).bytes, payload.bytes);
             }
         }
     }
 
     #[test]
     fn a_cut_command_is_no_command() {
-        let whole = Payload::of(&[b"abc"]);
-        let cut = Payload {
+        let whole = EntryCommands::of(&[b"abc"]);
+        let cut = EntryCommands {
             bytes: whole.bytes.slice(..6),
             logged: None,
         };

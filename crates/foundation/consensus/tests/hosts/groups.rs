@@ -2,14 +2,16 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_consensus::{GroupError, HostConfig};
+use quorate_consensus::{GroupError, RaftHostConfig};
 
-use crate::world::{CALL, Trio, World, eventually, is_not_leader, until};
+use crate::test_cluster::{
+    CALL, RaftTestCluster, ThreeReplicaGroup, eventually, is_not_leader, until,
+};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_command_is_applied_everywhere_and_answered_once() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 1).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 1).await;
     assert_eq!(trio.leader().await, 1, "the preferred one leads");
     let group = trio.group(1);
     assert_eq!(group.propose(b"k=1".to_vec(), CALL).await.unwrap(), b"");
@@ -36,8 +38,8 @@ async fn a_command_is_applied_everywhere_and_answered_once() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn proposals_at_a_time_share_entries_and_keep_their_answers() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     let before = trio.group(0).applied_index();
     let mut proposals = tokio::task::JoinSet::new();
@@ -63,8 +65,8 @@ async fn proposals_at_a_time_share_entries_and_keep_their_answers() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_killed_leader_is_replaced_and_nothing_acknowledged_is_lost() {
-    let mut world = World::start(3, HostConfig::default()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let mut world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     assert_eq!(trio.leader().await, 0);
     for n in 0..20 {
         let command = format!("k{n}={n}");
@@ -92,13 +94,13 @@ async fn a_killed_leader_is_replaced_and_nothing_acknowledged_is_lost() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_process_is_known_to_have_ended_is_replaced_before_its_silence() {
-    let patient = HostConfig {
+    let patient = RaftHostConfig {
         silence_ms_min: 120_000,
         silence_ms_max: 130_000,
-        ..HostConfig::default()
+        ..RaftHostConfig::default()
     };
-    let mut world = World::start(3, patient).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let mut world = RaftTestCluster::start(3, patient).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.write("a=1").await;
     trio.crash(&mut world, 0).await;
     for at in [1, 2] {
@@ -112,9 +114,9 @@ async fn a_leader_whose_process_is_known_to_have_ended_is_replaced_before_its_si
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_group_is_formed_without_its_preferred_leader() {
-    let mut world = World::start(3, HostConfig::default()).await;
+    let mut world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
     world.kill(0).await;
-    let mut trio = Trio {
+    let mut trio = ThreeReplicaGroup {
         id: quorate_consensus::GroupId(9),
         machines: (0..3).map(|_| std::sync::Arc::default()).collect(),
         groups: vec![None, None, None],
@@ -130,12 +132,12 @@ async fn a_group_is_formed_without_its_preferred_leader() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_machine_behind_the_log_applies_from_its_mark() {
-    let config = HostConfig {
+    let config = RaftHostConfig {
         flush_every_entries: 10,
-        ..HostConfig::default()
+        ..RaftHostConfig::default()
     };
-    let mut world = World::start(3, config).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let mut world = RaftTestCluster::start(3, config).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     for n in 0..35 {
         trio.write(&format!("k{n}={n}")).await;
@@ -172,8 +174,8 @@ async fn a_machine_behind_the_log_applies_from_its_mark() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_hosts_start_again_and_nothing_is_lost() {
-    let mut world = World::start(3, HostConfig::default()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let mut world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     for n in 0..10 {
         trio.write(&format!("k{n}={n}")).await;
@@ -196,8 +198,8 @@ async fn all_hosts_start_again_and_nothing_is_lost() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_is_cut_off_grants_no_reads() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     assert_eq!(trio.leader().await, 0);
     trio.write("k=old").await;
     let permit = trio.group(0).read_permit(CALL).await.unwrap();
@@ -231,8 +233,8 @@ async fn a_leader_that_is_cut_off_grants_no_reads() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn reads_share_a_confirmation() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     trio.write("k=1").await;
     let before = world.host(0).traffic().messages;
@@ -251,8 +253,8 @@ async fn reads_share_a_confirmation() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_permit_runs_out_by_itself() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     let permit = trio.group(0).read_permit(CALL).await.unwrap();
     // Simulate a SIGSTOP: time passes between the read and the check of its permit.
@@ -264,8 +266,8 @@ async fn a_permit_runs_out_by_itself() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leadership_is_handed_over() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     trio.write("k=1").await;
     let permit = trio.group(0).read_permit(CALL).await.unwrap();
@@ -276,7 +278,7 @@ async fn leadership_is_handed_over() {
     let third = world.voter(1).id();
     eventually("the third leads", || async {
         // A campaign gives up after a while, so the caller must repeat the request.
-        let called = trio.group(2).call_to_lead(third, CALL).await.unwrap();
+        let called = trio.group(2).ask_to_campaign(third, CALL).await.unwrap();
         assert!(called, "its replica runs");
         let since = Instant::now();
         while !trio.group(1).leadership().own && since.elapsed() < CALL {
@@ -292,8 +294,8 @@ async fn leadership_is_handed_over() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_that_lacks_entries_lets_another_lead_until_it_has_them() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.write("k=0").await;
     trio.until_applied(1, "k", "0").await;
     world.isolate(1);
@@ -319,8 +321,8 @@ async fn a_replica_that_lacks_entries_lets_another_lead_until_it_has_them() {
 /// campaigning.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stopped_replica_gives_up_its_campaign() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     let successor = (trio.leader().await + 1) % 3;
     world
         .on(successor, |host| async move {
@@ -334,8 +336,8 @@ async fn a_stopped_replica_gives_up_its_campaign() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_host_has_withdrawn_is_replaced() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     assert_eq!(trio.write("k=old").await, 0);
     world.mute(0);
     until("another leader", || {
@@ -347,8 +349,8 @@ async fn a_leader_whose_host_has_withdrawn_is_replaced() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_refused_notice_is_repeated_only_after_a_pause() {
-    let mut world = World::start(3, HostConfig::default()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let mut world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.write("k=v").await;
     trio.until_applied(2, "k", "v").await;
     trio.crash(&mut world, 2).await;

@@ -3,7 +3,7 @@
 // Tests may unwrap: a panic fails the test.
 #![allow(clippy::unwrap_used)]
 
-mod born;
 mod groups;
 mod replicas;
-mod world;
+mod seeded_groups;
+mod test_cluster;

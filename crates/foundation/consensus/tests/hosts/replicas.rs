@@ -4,27 +4,29 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use quorate_consensus::{GroupId, Host, HostConfig};
+use quorate_consensus::{GroupId, MultiRaftHost, RaftHostConfig};
 
-use crate::world::{CALL, Map, Trio, World, eventually, is_not_leader, until};
+use crate::test_cluster::{
+    CALL, KeyValueMachine, RaftTestCluster, ThreeReplicaGroup, eventually, is_not_leader, until,
+};
 
 fn files(folder: &std::path::Path) -> usize {
     std::fs::read_dir(folder).unwrap().count()
 }
 
 /// A Raft host configuration that truncates the log after only a few entries.
-fn short_log() -> HostConfig {
-    HostConfig {
+fn short_log() -> RaftHostConfig {
+    RaftHostConfig {
         flush_every_entries: 10,
         keep_entries: 5,
-        ..HostConfig::default()
+        ..RaftHostConfig::default()
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_that_was_away_past_the_purge_gets_a_snapshot() {
-    let mut world = World::start(3, short_log()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let mut world = RaftTestCluster::start(3, short_log()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     trio.write("early=1").await;
     trio.until_applied(2, "early", "1").await;
@@ -66,8 +68,8 @@ async fn a_replica_that_was_away_past_the_purge_gets_a_snapshot() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_state_that_ends_before_its_log_begins_is_damage() {
-    let mut world = World::start(3, short_log()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let mut world = RaftTestCluster::start(3, short_log()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.write("early=1").await;
     trio.until_applied(2, "early", "1").await;
     let (state, mark) = trio.machines[2].snapshot();
@@ -79,7 +81,7 @@ async fn a_state_that_ends_before_its_log_begins_is_damage() {
         }
     }
     trio.crash(&mut world, 2).await;
-    let older = Arc::new(Map::default());
+    let older = Arc::new(KeyValueMachine::default());
     older.load(&state, &mark);
     world.start_host(2).await;
     let (id, origin) = (trio.id, Some(world.origin(0)));
@@ -95,8 +97,8 @@ async fn a_state_that_ends_before_its_log_begins_is_damage() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lost_node_is_replaced_by_another() {
-    let mut world = World::start(4, short_log()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let mut world = RaftTestCluster::start(4, short_log()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     for n in 0..40 {
         trio.write(&format!("k{n}={n}")).await;
@@ -125,7 +127,7 @@ async fn a_lost_node_is_replaced_by_another() {
 }
 
 /// Has the leader change the membership to these voters, retrying until it succeeds.
-async fn change(trio: &Trio, world: &World, voters: &[usize]) {
+async fn change(trio: &ThreeReplicaGroup, world: &RaftTestCluster, voters: &[usize]) {
     eventually("the voters are changed", || async {
         let leader = trio.leader().await;
         let voters = world.voters(voters.iter().copied());
@@ -137,8 +139,8 @@ async fn change(trio: &Trio, world: &World, voters: &[usize]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_newcomer_gets_the_state_though_the_log_has_all_entries() {
-    let world = World::start(4, HostConfig::default()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(4, RaftHostConfig::default()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     for machine in &trio.machines {
         machine.put("born", "1");
@@ -153,8 +155,8 @@ async fn a_newcomer_gets_the_state_though_the_log_has_all_entries() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_change_that_cannot_end_gives_way_to_another() {
-    let mut world = World::start(5, HostConfig::default()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let mut world = RaftTestCluster::start(5, RaftHostConfig::default()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     trio.write("k=1").await;
     trio.crash(&mut world, 2).await;
@@ -175,8 +177,8 @@ async fn a_change_that_cannot_end_gives_way_to_another() {
 /// A replica that has lost its log has forgotten its votes and acknowledgements. It must leave the group before it rejoins.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_wiped_host_is_refilled_after_its_replica_has_left() {
-    let mut world = World::start(3, short_log()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let mut world = RaftTestCluster::start(3, short_log()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     for n in 0..40 {
         trio.write(&format!("k{n}={n}")).await;
@@ -204,8 +206,8 @@ async fn a_wiped_host_is_refilled_after_its_replica_has_left() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_host_killed_while_a_snapshot_is_loaded_loads_it_at_its_start() {
-    let mut world = World::start(3, short_log()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let mut world = RaftTestCluster::start(3, short_log()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     trio.write("early=1").await;
     trio.until_applied(2, "early", "1").await;
@@ -217,7 +219,7 @@ async fn a_host_killed_while_a_snapshot_is_loaded_loads_it_at_its_start() {
     trio.machines[2].loads_to_tear.store(2, Ordering::SeqCst);
     trio.restart(&mut world, 2).await;
     trio.write("late=1").await;
-    let why = tokio::time::timeout(crate::world::DEADLINE, world.host(2).stopped()).await;
+    let why = tokio::time::timeout(crate::test_cluster::DEADLINE, world.host(2).stopped()).await;
     assert!(why.unwrap().contains("cut short"));
     assert!(trio.machines[2].state().torn);
     // Crash all hosts, so that no peer can resend the snapshot. The replica must recover alone, since its earlier votes and
@@ -256,8 +258,8 @@ async fn a_host_killed_while_a_snapshot_is_loaded_loads_it_at_its_start() {
 /// Simulates a crash after a snapshot's install, before the log records it: the state machine is ahead of its log.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_machine_ahead_of_its_log_starts() {
-    let mut world = World::start(3, short_log()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let mut world = RaftTestCluster::start(3, short_log()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     trio.write("early=1").await;
     trio.until_applied(2, "early", "1").await;
@@ -278,15 +280,15 @@ async fn a_machine_ahead_of_its_log_starts() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_is_left_out_stops_leading() {
-    let world = World::start(4, HostConfig::default()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(4, RaftHostConfig::default()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     trio.write("k=1").await;
     trio.start_replica(&world, 3, None).await;
     let permit = trio.group(0).read_permit(CALL).await.unwrap();
     let left = trio
         .group(0)
-        .change_voters(world.voters([1, 2, 3]), crate::world::DEADLINE);
+        .change_voters(world.voters([1, 2, 3]), crate::test_cluster::DEADLINE);
     left.await.unwrap();
     assert!(!permit.still_valid(), "its lease stood on other voters");
     assert!(is_not_leader(
@@ -302,8 +304,8 @@ async fn a_leader_that_is_left_out_stops_leading() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_is_stopped_leaves_the_group_to_others() {
-    let world = World::start(3, HostConfig::default()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     trio.write("k=1").await;
     trio.groups[0] = None;
@@ -320,15 +322,15 @@ async fn a_leader_that_is_stopped_leaves_the_group_to_others() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stopped_leader_is_succeeded_although_a_voter_lags_and_its_request_is_lost() {
     // Long enough that the cut below starts no election by itself.
-    let config = HostConfig {
+    let config = RaftHostConfig {
         silence_ms_min: 5_000,
         silence_ms_max: 5_300,
-        ..HostConfig::default()
+        ..RaftHostConfig::default()
     };
     for lagging in [1, 2] {
-        let world = World::start(3, config.clone()).await;
-        let mut trio = Trio::start(&world, 1, 0).await;
-        let stop = |host: Arc<Host>| async move { host.stop_group(GroupId(1)).await };
+        let world = RaftTestCluster::start(3, config.clone()).await;
+        let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
+        let stop = |host: Arc<MultiRaftHost>| async move { host.stop_group(GroupId(1)).await };
         assert_eq!(trio.write("k=1").await, 0);
         for at in 0..3 {
             trio.until_applied(at, "k", "1").await;
@@ -349,8 +351,8 @@ async fn a_stopped_leader_is_succeeded_although_a_voter_lags_and_its_request_is_
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_group_leaves_no_log() {
-    let world = World::start(3, HostConfig::default()).await;
-    let mut trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let mut trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     trio.write("k=1").await;
     for (at, group) in trio.groups.iter_mut().enumerate() {
@@ -362,7 +364,7 @@ async fn a_removed_group_leaves_no_log() {
         removed.await.unwrap();
     }
     // Starting a group with the id of a removed one must create a new Raft group, with an empty log.
-    let again = Trio::start(&world, 1, 2).await;
+    let again = ThreeReplicaGroup::start(&world, 1, 2).await;
     assert_eq!(again.leader().await, 2);
     again.write("other=1").await;
     assert!(again.machines[0].get("k").is_none());
@@ -371,9 +373,9 @@ async fn a_removed_group_leaves_no_log() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_failed_sync_stops_the_host_and_acknowledges_nothing() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
-    let other = Trio::start(&world, 2, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
+    let other = ThreeReplicaGroup::start(&world, 2, 0).await;
     trio.leader().await;
     other.leader().await;
     trio.write("k=1").await;
@@ -381,7 +383,7 @@ async fn a_failed_sync_stops_the_host_and_acknowledges_nothing() {
     world.faults[0].fail_syncs();
     let failed = trio.group(0).propose(b"k=2".to_vec(), CALL).await;
     assert!(failed.is_err(), "{failed:?}");
-    let why = tokio::time::timeout(crate::world::DEADLINE, world.host(0).stopped()).await;
+    let why = tokio::time::timeout(crate::test_cluster::DEADLINE, world.host(0).stopped()).await;
     assert!(why.unwrap().contains("sync"));
     // The failed host's other groups stop too, for both writes and reads.
     assert!(other.group(0).propose(b"k=2".to_vec(), CALL).await.is_err());
@@ -399,25 +401,25 @@ async fn a_failed_sync_stops_the_host_and_acknowledges_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_machine_that_fails_stops_the_host() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     trio.write("k=1").await;
     trio.machines[0].fails.store(true, Ordering::SeqCst);
     let failed = trio.group(0).propose(b"k=2".to_vec(), CALL).await;
     assert!(failed.is_err(), "{failed:?}");
-    let why = tokio::time::timeout(crate::world::DEADLINE, world.host(0).stopped()).await;
+    let why = tokio::time::timeout(crate::test_cluster::DEADLINE, world.host(0).stopped()).await;
     assert!(why.unwrap().contains("machine"));
     world.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_group_starts_once() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     let twice = world.on(0, |host| async move {
-        let machine = Arc::new(Map::default());
+        let machine = Arc::new(KeyValueMachine::default());
         host.start_group(GroupId(1), machine, None).await.is_err()
     });
     assert!(twice.await);
@@ -428,10 +430,10 @@ async fn a_group_starts_once() {
 #[ignore = "slow"]
 async fn idle_groups_say_nothing() {
     const GROUPS: u64 = 300;
-    let world = World::start(3, HostConfig::default()).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
     let mut trios = Vec::new();
     for id in 0..GROUPS {
-        trios.push(Trio::start(&world, id, (id % 3) as usize).await);
+        trios.push(ThreeReplicaGroup::start(&world, id, (id % 3) as usize).await);
     }
     for trio in &trios {
         trio.leader().await;
@@ -471,10 +473,10 @@ async fn idle_groups_say_nothing() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_groups_of_a_killed_host_find_leaders() {
     const GROUPS: u64 = 60;
-    let mut world = World::start(3, HostConfig::default()).await;
+    let mut world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
     let mut trios = Vec::new();
     for id in 0..GROUPS {
-        trios.push(Trio::start(&world, id, 0).await);
+        trios.push(ThreeReplicaGroup::start(&world, id, 0).await);
     }
     for trio in &trios {
         trio.leader().await;
@@ -503,8 +505,8 @@ async fn all_groups_of_a_killed_host_find_leaders() {
 /// second leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nobody_is_elected_while_a_lease_holds() {
-    let world = World::start(3, HostConfig::default()).await;
-    let trio = Trio::start(&world, 1, 0).await;
+    let world = RaftTestCluster::start(3, RaftHostConfig::default()).await;
+    let trio = ThreeReplicaGroup::start(&world, 1, 0).await;
     trio.leader().await;
     for _ in 0..5 {
         // The host that has just returned may still cause an election.

@@ -7,9 +7,9 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use fjall::{DatabaseBuilder, KeyspaceCreateOptions, OwnedWriteBatch, Readable, UserKey};
 
-use quorate_cipher::{Cipher, EncryptionMark};
+use quorate_cipher::{Cipher, EncryptionMarkerFile};
 
-use super::keyspace::{Guard, Keyspace};
+use super::keyspace::{EncryptedRow, Keyspace};
 use crate::damage::damaged;
 
 /// The encryption state that all handles of an encrypted fjall database share.
@@ -38,12 +38,12 @@ impl RowCipher {
 
 /// A fjall database with encrypted values. Cheap to clone.
 #[derive(Clone)]
-pub struct Database(Arc<Inner>);
+pub struct Database(Arc<EncryptedDatabaseState>);
 
-pub(super) struct Inner {
+pub(super) struct EncryptedDatabaseState {
     pub(super) db: crate::Database,
     pub(super) folder: PathBuf,
-    pub(super) mark: EncryptionMark,
+    pub(super) mark: EncryptionMarkerFile,
     pub(super) row_cipher: Arc<RowCipher>,
 }
 
@@ -55,13 +55,13 @@ impl Database {
         cipher: &Cipher,
         configure: impl FnOnce(DatabaseBuilder<fjall::Database>) -> DatabaseBuilder<fjall::Database>,
     ) -> fjall::Result<Database> {
-        let mark = EncryptionMark::open(folder, cipher)?;
+        let mark = EncryptionMarkerFile::open(folder, cipher)?;
         let row_cipher = Arc::new(RowCipher {
             cipher: cipher.clone(),
             has_old_values: AtomicBool::new(!mark.is_complete()),
             gate: RwLock::default(),
         });
-        let inner = Arc::new(Inner {
+        let inner = Arc::new(EncryptedDatabaseState {
             db: crate::Database::open(folder, configure)?,
             folder: folder.to_owned(),
             mark,
@@ -156,7 +156,7 @@ impl Snapshot {
         &self,
         rows: &'a Keyspace,
         range: R,
-    ) -> impl DoubleEndedIterator<Item = Guard<'a>> + use<'a, K, R> {
+    ) -> impl DoubleEndedIterator<Item = EncryptedRow<'a>> + use<'a, K, R> {
         rows.guards(self.0.range(&rows.raw, range))
     }
 
@@ -165,7 +165,7 @@ impl Snapshot {
         &self,
         rows: &'a Keyspace,
         prefix: impl AsRef<[u8]>,
-    ) -> impl Iterator<Item = Guard<'a>> {
+    ) -> impl Iterator<Item = EncryptedRow<'a>> {
         rows.guards(self.0.prefix(&rows.raw, prefix))
     }
 }

@@ -41,7 +41,7 @@ impl Keyspace {
     }
 
     /// All rows.
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = Guard<'_>> {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = EncryptedRow<'_>> {
         self.guards(self.raw.iter())
     }
 
@@ -49,12 +49,15 @@ impl Keyspace {
     pub fn range<K: AsRef<[u8]>>(
         &self,
         range: impl RangeBounds<K>,
-    ) -> impl DoubleEndedIterator<Item = Guard<'_>> {
+    ) -> impl DoubleEndedIterator<Item = EncryptedRow<'_>> {
         self.guards(self.raw.range(range))
     }
 
     /// The rows whose keys begin with a prefix.
-    pub fn prefix(&self, prefix: impl AsRef<[u8]>) -> impl DoubleEndedIterator<Item = Guard<'_>> {
+    pub fn prefix(
+        &self,
+        prefix: impl AsRef<[u8]>,
+    ) -> impl DoubleEndedIterator<Item = EncryptedRow<'_>> {
         self.guards(self.raw.prefix(prefix))
     }
 
@@ -68,8 +71,11 @@ impl Keyspace {
             .transpose()
     }
 
-    pub(super) fn guards(&self, rows: fjall::Iter) -> impl DoubleEndedIterator<Item = Guard<'_>> {
-        rows.map(|raw| Guard {
+    pub(super) fn guards(
+        &self,
+        rows: fjall::Iter,
+    ) -> impl DoubleEndedIterator<Item = EncryptedRow<'_>> {
+        rows.map(|raw| EncryptedRow {
             raw,
             row_cipher: &self.row_cipher,
         })
@@ -77,12 +83,12 @@ impl Keyspace {
 }
 
 /// A row whose value is decrypted only on demand.
-pub struct Guard<'a> {
+pub struct EncryptedRow<'a> {
     raw: fjall::Guard,
     row_cipher: &'a RowCipher,
 }
 
-impl Guard<'_> {
+impl EncryptedRow<'_> {
     /// The row's key.
     pub fn key(self) -> fjall::Result<UserKey> {
         self.raw.key()

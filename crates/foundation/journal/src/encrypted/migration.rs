@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use fjall::{Keyspace, UserKey};
 
-use super::database::Inner;
+use super::database::EncryptedDatabaseState;
 
 /// The size limits of one batch of the encryption migration, which blocks writers.
 const STEP_ROWS_MAX: usize = 256;
@@ -16,9 +16,9 @@ const STEP_BYTES_MAX: usize = 1 << 20;
 
 /// A process-wide registry of the databases that still hold unencrypted values. The node encrypts them, but has no direct handle on
 /// them.
-static UNFINISHED: Mutex<Vec<Weak<Inner>>> = Mutex::new(Vec::new());
+static UNFINISHED: Mutex<Vec<Weak<EncryptedDatabaseState>>> = Mutex::new(Vec::new());
 
-pub(super) fn register(database: &Arc<Inner>) {
+pub(super) fn register(database: &Arc<EncryptedDatabaseState>) {
     if !database.mark.is_complete() {
         UNFINISHED
             .lock()
@@ -28,23 +28,23 @@ pub(super) fn register(database: &Arc<Inner>) {
 }
 
 /// An open database that may hold unencrypted values.
-pub struct OldValues(Arc<Inner>);
+pub struct PlaintextMigration(Arc<EncryptedDatabaseState>);
 
-impl OldValues {
+impl PlaintextMigration {
     /// This process's databases below a folder that may hold unencrypted values.
-    pub fn below(folder: &Path) -> Vec<OldValues> {
+    pub fn below(folder: &Path) -> Vec<PlaintextMigration> {
         let all = UNFINISHED.lock().unwrap_or_else(PoisonError::into_inner);
         all.iter()
             .filter_map(Weak::upgrade)
             .filter(|open| open.folder.starts_with(folder) && !open.mark.is_complete())
-            .map(OldValues)
+            .map(PlaintextMigration)
             .collect()
     }
 
     /// Encrypts an older release's plaintext values, and removes the files that held them. Blocks, and sleeps half of the time to
     /// limit its load.
     pub fn encrypt(&self) -> fjall::Result<()> {
-        let Inner {
+        let EncryptedDatabaseState {
             db,
             folder,
             mark,
@@ -142,13 +142,13 @@ mod tests {
         };
         let wanted = |n: u32| [Some(OLD.as_bytes()), Some(b"new"), None][n as usize % 3];
         let (rows, db) = open();
-        OldValues::below(folder)[0]
+        PlaintextMigration::below(folder)[0]
             .step(rows.raw(), Bound::Unbounded)
             .unwrap();
         drop((rows, db));
         let (rows, db) = open();
         std::thread::scope(|threads| {
-            threads.spawn(|| OldValues::below(folder)[0].encrypt().unwrap());
+            threads.spawn(|| PlaintextMigration::below(folder)[0].encrypt().unwrap());
             for n in (0..ROWS).map(|n| n * 7_919 % ROWS).filter(|n| n % 3 > 0) {
                 let mut batch = db.batch();
                 match wanted(n) {
@@ -158,7 +158,7 @@ mod tests {
                 batch.commit().unwrap();
             }
         });
-        assert!(!shows_old_values(folder) && OldValues::below(folder).is_empty());
+        assert!(!shows_old_values(folder) && PlaintextMigration::below(folder).is_empty());
         drop((rows, db));
         assert!(Database::open(folder, &Cipher::new(Key::random()), |builder| builder).is_err());
         let (rows, _db) = open();

@@ -3,7 +3,7 @@
 //!
 //! Invariants
 //! - Every value is written encrypted, with its key as associated data.
-//! - A value that does not decrypt counts as an older release's plaintext until [`OldValues::encrypt`] has finished. Afterwards
+//! - A value that does not decrypt counts as an older release's plaintext until [`PlaintextMigration::encrypt`] has finished. Afterwards
 //!   it counts as corruption.
 
 #![expect(
@@ -16,5 +16,5 @@ mod keyspace;
 mod migration;
 
 pub use database::{Batch, Database, Snapshot};
-pub use keyspace::{Guard, Keyspace};
-pub use migration::OldValues;
+pub use keyspace::{EncryptedRow, Keyspace};
+pub use migration::PlaintextMigration;

@@ -15,17 +15,17 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use quorate_base::{Boxed, NodeId};
+use quorate_base::{BoxedFuture, NodeId};
 
+use super::blocking_connection::{BlockingFrameStream, BlockingRpcClient};
+use super::client_connection::{RpcClientConnection, RpcConnectionHandle, RpcRequestError};
 use super::duplex;
-use super::lane::{Connection, Lane};
-use super::link::{AskError, Connected, Link};
-use super::near;
-use super::peer::Peer;
+use super::peer::CachedPeerConnection;
+use super::same_host;
 use super::server::NOT_COUNTED;
 use super::tls::{LANE_PROTOCOL, client_config};
-use crate::directory::KnownDirectory;
-use crate::identity::{Identity, IdentityError, node_name};
+use crate::directory::CachedNodeDirectory;
+use crate::identity::{IdentityError, ProcessIdentity, node_name};
 
 /// Longest wait for a connection and its handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -34,7 +34,7 @@ const REPLACED: &str = "its certificate does not count any more: another host ha
 
 /// Why an RPC to another node failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum CallError {
+pub enum RpcError {
     /// No connection to the node could be made, so the request did not arrive.
     #[error("{node} cannot be reached: {why}")]
     Unreachable {
@@ -62,26 +62,26 @@ pub enum CallError {
 }
 
 /// The RPC client for the region's nodes. Share it, because it caches connections.
-pub struct Caller {
+pub struct RpcClient {
     tls: TlsConnector,
-    peers: Mutex<HashMap<SocketAddr, Arc<Peer>>>,
-    directory: KnownDirectory,
+    peers: Mutex<HashMap<SocketAddr, Arc<CachedPeerConnection>>>,
+    directory: CachedNodeDirectory,
     /// Logs only once that the region refuses this process.
     refused: Once,
     is_muted: Arc<AtomicBool>,
 }
 
-impl Caller {
+impl RpcClient {
     /// Creates an RPC client that authenticates with this identity.
     ///
     /// # Errors
     /// When the identity's certificates cannot be used.
-    pub fn new(identity: &Identity) -> Result<Caller, IdentityError> {
+    pub fn new(identity: &ProcessIdentity) -> Result<RpcClient, IdentityError> {
         let tls = TlsConnector::from(client_config(identity)?);
-        Ok(Caller {
+        Ok(RpcClient {
             tls,
             peers: Mutex::default(),
-            directory: KnownDirectory::default(),
+            directory: CachedNodeDirectory::default(),
             refused: Once::new(),
             is_muted: Arc::default(),
         })
@@ -89,18 +89,18 @@ impl Caller {
 
     /// Clones this RPC client with its own connections, so that its calls do not queue behind this one's.
     #[must_use]
-    pub fn separate(&self) -> Caller {
-        Caller {
+    pub fn separate(&self) -> RpcClient {
+        RpcClient {
             is_muted: self.is_muted.clone(),
             ..self.never_muted()
         }
     }
 
-    /// Clones this RPC client with its own connections. Unlike with [`Caller::separate`], the clone keeps working while this client
+    /// Clones this RPC client with its own connections. Unlike with [`RpcClient::separate`], the clone keeps working while this client
     /// is muted.
     #[must_use]
-    pub fn never_muted(&self) -> Caller {
-        Caller {
+    pub fn never_muted(&self) -> RpcClient {
+        RpcClient {
             tls: self.tls.clone(),
             peers: Mutex::default(),
             directory: self.directory.clone(),
@@ -114,7 +114,7 @@ impl Caller {
         self.is_muted.store(is_muted, Ordering::Relaxed);
     }
 
-    /// Whether all calls of this RPC client are made to fail; see [`Caller::set_muted`].
+    /// Whether all calls of this RPC client are made to fail; see [`RpcClient::set_muted`].
     #[must_use]
     pub fn is_muted(&self) -> bool {
         self.is_muted.load(Ordering::Relaxed)
@@ -122,7 +122,7 @@ impl Caller {
 
     /// This client's directory of moved nodes and revoked certificates.
     #[must_use]
-    pub fn directory(&self) -> &KnownDirectory {
+    pub fn directory(&self) -> &CachedNodeDirectory {
         &self.directory
     }
 
@@ -130,7 +130,7 @@ impl Caller {
     /// node has moved. Dropping the future cancels the call at the server.
     ///
     /// # Errors
-    /// See `CallError`: only after `Unreachable` and `Refused` is it known that nothing was done.
+    /// See `RpcError`: only after `Unreachable` and `Refused` is it known that nothing was done.
     pub async fn call<Q: Serialize, A: DeserializeOwned>(
         &self,
         node: &NodeId,
@@ -138,9 +138,9 @@ impl Caller {
         method: &'static str,
         question: &Q,
         timeout: Duration,
-    ) -> Result<A, CallError> {
+    ) -> Result<A, RpcError> {
         let question = postcard::to_vec(question).expect("questions are plain data");
-        let no_answer = |why: String| CallError::NoAnswer {
+        let no_answer = |why: String| RpcError::NoAnswer {
             node: node.clone(),
             why,
         };
@@ -157,9 +157,9 @@ impl Caller {
         address: SocketAddr,
         method: &'static str,
         question: &[u8],
-    ) -> Result<Bytes, CallError> {
+    ) -> Result<Bytes, RpcError> {
         if self.is_muted() {
-            return Err(CallError::Unreachable {
+            return Err(RpcError::Unreachable {
                 node: node.clone(),
                 why: String::from("the calling host has failed its health check"),
             });
@@ -172,36 +172,38 @@ impl Caller {
             let connected = connected.map_err(|_| String::from("no connection in time"))?;
             connected.map_err(|e| e.to_string())
         };
-        let unreachable = |why: String| CallError::Unreachable {
+        let unreachable = |why: String| RpcError::Unreachable {
             node: node.clone(),
             why,
         };
-        let mut requested = Err(AskError::Ended);
+        let mut requested = Err(RpcRequestError::Ended);
         // Try twice: if the cached connection had already closed, nothing was sent, and a retry is safe.
         for _ in 0..2 {
             let link = peer.link(connect).await.map_err(unreachable)?;
             requested = link.ask(method, question).await;
-            if requested != Err(AskError::Ended) {
+            if requested != Err(RpcRequestError::Ended) {
                 break;
             }
         }
         let node = node.clone();
         requested.map_err(|e| match e {
-            AskError::Ended | AskError::Full | AskError::TooLarge => unreachable(e.to_string()),
-            AskError::Lost => CallError::NoAnswer {
+            RpcRequestError::Ended | RpcRequestError::Full | RpcRequestError::TooLarge => {
+                unreachable(e.to_string())
+            }
+            RpcRequestError::Lost => RpcError::NoAnswer {
                 node,
                 why: e.to_string(),
             },
-            AskError::Refused(why) => {
+            RpcRequestError::Refused(why) => {
                 if why == NOT_COUNTED {
                     self.refused.call_once(|| tracing::error!("{NOT_COUNTED}"));
                 }
-                CallError::Refused { node, why }
+                RpcError::Refused { node, why }
             }
         })
     }
 
-    fn peer(&self, node: &NodeId, address: SocketAddr) -> Arc<Peer> {
+    fn peer(&self, node: &NodeId, address: SocketAddr) -> Arc<CachedPeerConnection> {
         let version = self.directory.version();
         let mut peers = self.peers.lock().expect("no holder panics");
         // Reconnect after the list of node addresses and revocations changes, so that the peer's certificate is checked against new
@@ -212,7 +214,7 @@ impl Caller {
         if let Some(peer) = kept {
             return peer.clone();
         }
-        let peer = Arc::new(Peer::new(node.clone(), version));
+        let peer = Arc::new(CachedPeerConnection::new(node.clone(), version));
         peers.insert(address, peer.clone());
         peer
     }
@@ -222,29 +224,33 @@ impl Caller {
         &'a self,
         node: &'a NodeId,
         address: SocketAddr,
-    ) -> Boxed<'a, std::io::Result<Connected>> {
+    ) -> BoxedFuture<'a, std::io::Result<RpcConnectionHandle>> {
         Box::pin(self.open_link(node, address))
     }
 
-    /// Opens a dedicated, blocking low-latency connection (a [`Lane`]) to `node`.
+    /// Opens a dedicated, blocking low-latency connection (a [`BlockingRpcClient`]) to `node`.
     ///
     /// # Errors
     /// When the node cannot be reached, or runs a release without dedicated low-latency connections.
-    pub async fn open_lane(&self, node: &NodeId, address: SocketAddr) -> std::io::Result<Lane> {
+    pub async fn open_lane(
+        &self,
+        node: &NodeId,
+        address: SocketAddr,
+    ) -> std::io::Result<BlockingRpcClient> {
         let directory = self.directory.clone();
         let is_muted = self.is_muted.clone();
         let version = directory.version();
         let connecting = tokio::time::timeout(CONNECT_TIMEOUT, self.connect_lane(node, address));
         let is_allowed =
             move || !is_muted.load(Ordering::Relaxed) && directory.version() == version;
-        Ok(Lane::new(connecting.await??, is_allowed))
+        Ok(BlockingRpcClient::new(connecting.await??, is_allowed))
     }
 
     async fn connect_lane(
         &self,
         node: &NodeId,
         address: SocketAddr,
-    ) -> std::io::Result<Connection> {
+    ) -> std::io::Result<BlockingFrameStream> {
         let address = self.directory.address(node).unwrap_or(address);
         let mut config = rustls::ClientConfig::clone(self.tls.config());
         config.alpn_protocols = vec![LANE_PROTOCOL.to_vec()];
@@ -253,15 +259,16 @@ impl Caller {
             .await?;
         if is_near(&stream)? {
             let near = async {
-                let ticket = self.call(node, address, near::LANE_METHOD, &(), CONNECT_TIMEOUT);
-                near::Ticket::connect(&ticket.await.map_err(std::io::Error::other)?).await
+                let ticket = self.call(node, address, same_host::LANE_METHOD, &(), CONNECT_TIMEOUT);
+                same_host::SameHostTicket::connect(&ticket.await.map_err(std::io::Error::other)?)
+                    .await
             };
             match near.await {
-                Ok(near) => return Connection::over_unix(near),
+                Ok(near) => return BlockingFrameStream::over_unix(near),
                 Err(error) => tracing::debug!(%error, "a lane stays with TLS"),
             }
         }
-        Connection::over_tls(stream.into_inner())
+        BlockingFrameStream::over_tls(stream.into_inner())
     }
 
     async fn handshake(
@@ -283,13 +290,17 @@ impl Caller {
         Ok(stream)
     }
 
-    async fn open_link(&self, node: &NodeId, address: SocketAddr) -> std::io::Result<Connected> {
+    async fn open_link(
+        &self,
+        node: &NodeId,
+        address: SocketAddr,
+    ) -> std::io::Result<RpcConnectionHandle> {
         let stream = self.handshake(&self.tls, node, address).await?;
         let is_near = is_near(&stream)?;
         let (reader, writer) = tokio::io::split(stream);
-        let connected = Link::over(reader, writer);
+        let connected = RpcClientConnection::over(reader, writer);
         let near = if is_near {
-            near::find(&connected.link).await
+            same_host::find(&connected.link).await
         } else {
             None
         };

@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
 use super::MESSAGE_BYTES_MAX;
-use super::frame::{self, Frame, Kind};
+use super::frame::{self, RpcFrame, RpcFrameKind};
 
 /// Bytes that may wait to be sent on a connection.
 const WAITING_BYTES_MAX: usize = 2 * MESSAGE_BYTES_MAX;
@@ -28,7 +28,7 @@ const UNCONFIRMED_MAX: Duration = Duration::from_secs(10);
 
 /// Why a frame is not sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(super) enum NotSent {
+pub(super) enum FrameSendError {
     #[error("the connection has ended")]
     Ended,
     #[error("too much waits to be sent")]
@@ -36,28 +36,33 @@ pub(super) enum NotSent {
 }
 
 #[derive(Default)]
-struct Waiting {
+struct OutboxState {
     bytes: BytesMut,
     ended: bool,
 }
 
 /// The queue of outgoing frames.
 #[derive(Default)]
-pub(super) struct Outbox {
-    waiting: Mutex<Waiting>,
+pub(super) struct FrameOutbox {
+    waiting: Mutex<OutboxState>,
     wakeup: Notify,
 }
 
-impl Outbox {
+impl FrameOutbox {
     /// Queues a frame for sending.
-    pub(super) fn put(&self, call: u64, kind: Kind, parts: &[&[u8]]) -> Result<(), NotSent> {
+    pub(super) fn put(
+        &self,
+        call: u64,
+        kind: RpcFrameKind,
+        parts: &[&[u8]],
+    ) -> Result<(), FrameSendError> {
         let was_empty = {
             let mut waiting = self.waiting.lock().expect("no holder panics");
             if waiting.ended {
-                return Err(NotSent::Ended);
+                return Err(FrameSendError::Ended);
             }
             if waiting.bytes.len() > WAITING_BYTES_MAX {
-                return Err(NotSent::Full);
+                return Err(FrameSendError::Full);
             }
             let was_empty = waiting.bytes.is_empty();
             frame::put(&mut waiting.bytes, call, kind, parts);
@@ -106,8 +111,8 @@ pub(super) fn prepare(stream: TcpStream) -> io::Result<BufReader<TcpStream>> {
 pub(super) async fn run(
     reader: impl AsyncRead + Unpin,
     writer: impl AsyncWrite + Unpin,
-    outbox: &Outbox,
-    on_frame: impl FnMut(Frame) -> io::Result<()>,
+    outbox: &FrameOutbox,
+    on_frame: impl FnMut(RpcFrame) -> io::Result<()>,
 ) -> io::Result<()> {
     tokio::select! {
         ended = receive(reader, on_frame) => ended,
@@ -115,7 +120,7 @@ pub(super) async fn run(
     }
 }
 
-async fn send(mut writer: impl AsyncWrite + Unpin, outbox: &Outbox) -> io::Result<()> {
+async fn send(mut writer: impl AsyncWrite + Unpin, outbox: &FrameOutbox) -> io::Result<()> {
     let mut bytes = BytesMut::new();
     loop {
         outbox.take(&mut bytes).await;
@@ -130,7 +135,7 @@ async fn send(mut writer: impl AsyncWrite + Unpin, outbox: &Outbox) -> io::Resul
 
 async fn receive(
     mut reader: impl AsyncRead + Unpin,
-    mut on_frame: impl FnMut(Frame) -> io::Result<()>,
+    mut on_frame: impl FnMut(RpcFrame) -> io::Result<()>,
 ) -> io::Result<()> {
     let mut arrived = BytesMut::with_capacity(READ_BYTES);
     loop {
@@ -150,9 +155,9 @@ mod tests {
 
     #[tokio::test]
     async fn frames_that_wait_go_together() {
-        let outbox = Outbox::default();
-        outbox.put(1, Kind::Ask, &[b"one"]).unwrap();
-        outbox.put(2, Kind::Ask, &[b"two"]).unwrap();
+        let outbox = FrameOutbox::default();
+        outbox.put(1, RpcFrameKind::Ask, &[b"one"]).unwrap();
+        outbox.put(2, RpcFrameKind::Ask, &[b"two"]).unwrap();
         let mut taken = BytesMut::new();
         outbox.take(&mut taken).await;
         let first = frame::take(&mut taken).unwrap().unwrap();
@@ -162,13 +167,19 @@ mod tests {
 
     #[tokio::test]
     async fn what_nobody_reads_is_bounded() {
-        let outbox = Outbox::default();
+        let outbox = FrameOutbox::default();
         let large = vec![0; MESSAGE_BYTES_MAX];
         for _ in 0..2 {
-            outbox.put(1, Kind::Answer, &[&large]).unwrap();
+            outbox.put(1, RpcFrameKind::Answer, &[&large]).unwrap();
         }
-        assert_eq!(outbox.put(2, Kind::Answer, &[b"x"]), Err(NotSent::Full));
+        assert_eq!(
+            outbox.put(2, RpcFrameKind::Answer, &[b"x"]),
+            Err(FrameSendError::Full)
+        );
         outbox.end();
-        assert_eq!(outbox.put(2, Kind::Answer, &[b"x"]), Err(NotSent::Ended));
+        assert_eq!(
+            outbox.put(2, RpcFrameKind::Answer, &[b"x"]),
+            Err(FrameSendError::Ended)
+        );
     }
 }

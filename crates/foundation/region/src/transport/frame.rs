@@ -17,9 +17,8 @@ const HEAD_BYTES: usize = 9;
 /// Maximum frame length: the largest request, plus the header and a method name.
 const LENGTH_MAX: usize = HEAD_BYTES + 256 + MESSAGE_BYTES_MAX;
 
-/// The kind of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum RpcFrameKind {
     /// A request from the client.
     Ask,
     /// A successful response.
@@ -30,29 +29,33 @@ pub(super) enum Kind {
     GivenUp,
 }
 
-impl Kind {
-    fn from_byte(byte: u8) -> Option<Kind> {
-        [Kind::Ask, Kind::Answer, Kind::Refusal, Kind::GivenUp]
-            .into_iter()
-            .find(|kind| kind.byte() == byte)
+impl RpcFrameKind {
+    fn from_byte(byte: u8) -> Option<RpcFrameKind> {
+        [
+            RpcFrameKind::Ask,
+            RpcFrameKind::Answer,
+            RpcFrameKind::Refusal,
+            RpcFrameKind::GivenUp,
+        ]
+        .into_iter()
+        .find(|kind| kind.byte() == byte)
     }
 
     fn byte(self) -> u8 {
         match self {
-            Kind::Ask => 0,
-            Kind::Answer => 1,
-            Kind::Refusal => 2,
-            Kind::GivenUp => 3,
+            RpcFrameKind::Ask => 0,
+            RpcFrameKind::Answer => 1,
+            RpcFrameKind::Refusal => 2,
+            RpcFrameKind::GivenUp => 3,
         }
     }
 }
 
-/// One frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Frame {
+pub(super) struct RpcFrame {
     /// The caller's number of the call.
     pub(super) call: u64,
-    pub(super) kind: Kind,
+    pub(super) kind: RpcFrameKind,
     pub(super) body: Bytes,
 }
 
@@ -68,7 +71,7 @@ pub(super) enum FrameError {
 }
 
 /// Adds a frame whose body are these parts.
-pub(super) fn put(out: &mut BytesMut, call: u64, kind: Kind, parts: &[&[u8]]) {
+pub(super) fn put(out: &mut BytesMut, call: u64, kind: RpcFrameKind, parts: &[&[u8]]) {
     let body: usize = parts.iter().map(|part| part.len()).sum();
     let length = HEAD_BYTES + body;
     assert!(
@@ -85,7 +88,7 @@ pub(super) fn put(out: &mut BytesMut, call: u64, kind: Kind, parts: &[&[u8]]) {
 }
 
 /// Takes the next frame out of what has arrived; none when it is not whole yet.
-pub(super) fn take(incoming: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
+pub(super) fn take(incoming: &mut BytesMut) -> Result<Option<RpcFrame>, FrameError> {
     let Some(length) = incoming.first_chunk() else {
         return Ok(None);
     };
@@ -102,8 +105,8 @@ pub(super) fn take(incoming: &mut BytesMut) -> Result<Option<Frame>, FrameError>
     frame.advance(size_of::<u32>());
     let call = frame.get_u64_le();
     let kind = frame.get_u8();
-    let kind = Kind::from_byte(kind).ok_or(FrameError::Kind(kind))?;
-    Ok(Some(Frame {
+    let kind = RpcFrameKind::from_byte(kind).ok_or(FrameError::Kind(kind))?;
+    Ok(Some(RpcFrame {
         call,
         kind,
         body: frame,
@@ -117,7 +120,7 @@ pub(super) fn method_head(method: &'static str) -> ([u8; 1], &'static [u8]) {
 }
 
 /// Splits a request into its method name and payload.
-pub(super) fn split_question(mut body: Bytes) -> Result<(Bytes, Bytes), FrameError> {
+pub(super) fn split_request(mut body: Bytes) -> Result<(Bytes, Bytes), FrameError> {
     let length = body.try_get_u8().map_err(|_| FrameError::Method)?;
     if body.len() < usize::from(length) {
         return Err(FrameError::Method);
@@ -134,9 +137,9 @@ mod tests {
     fn frames_come_out_as_they_went_in_however_they_arrive() {
         let mut sent = BytesMut::new();
         let (length, method) = method_head("double");
-        put(&mut sent, 7, Kind::Ask, &[&length, method, b"what"]);
-        put(&mut sent, u64::MAX, Kind::Answer, &[&[9; 5_000]]);
-        put(&mut sent, 0, Kind::GivenUp, &[]);
+        put(&mut sent, 7, RpcFrameKind::Ask, &[&length, method, b"what"]);
+        put(&mut sent, u64::MAX, RpcFrameKind::Answer, &[&[9; 5_000]]);
+        put(&mut sent, 0, RpcFrameKind::GivenUp, &[]);
         for piece in [1, 3, 1_000, sent.len()] {
             let mut arrived = BytesMut::new();
             let mut frames = Vec::new();
@@ -150,11 +153,11 @@ mod tests {
             let [ask, answer, end] = &frames[..] else {
                 panic!("{frames:?}");
             };
-            assert_eq!((ask.call, ask.kind), (7, Kind::Ask));
-            let (method, question) = split_question(ask.body.clone()).unwrap();
+            assert_eq!((ask.call, ask.kind), (7, RpcFrameKind::Ask));
+            let (method, question) = split_request(ask.body.clone()).unwrap();
             assert_eq!((&method[..], &question[..]), (&b"double"[..], &b"what"[..]));
             assert_eq!((answer.call, answer.body.len()), (u64::MAX, 5_000));
-            assert_eq!((end.kind, end.body.len()), (Kind::GivenUp, 0));
+            assert_eq!((end.kind, end.body.len()), (RpcFrameKind::GivenUp, 0));
         }
     }
 
@@ -172,7 +175,7 @@ mod tests {
         unknown.push(77);
         assert_eq!(of(&unknown), Err(FrameError::Kind(77)));
         let short = Bytes::from_static(&[5, b'a']);
-        assert_eq!(split_question(short), Err(FrameError::Method));
-        assert_eq!(split_question(Bytes::new()), Err(FrameError::Method));
+        assert_eq!(split_request(short), Err(FrameError::Method));
+        assert_eq!(split_request(Bytes::new()), Err(FrameError::Method));
     }
 }

@@ -6,20 +6,20 @@
 //!
 //! Must not know what any method means.
 
-mod answering;
+mod blocking_connection;
 mod client;
+mod client_connection;
 mod duplex;
 mod frame;
-mod lane;
-mod link;
-mod near;
 mod peer;
+mod same_host;
 mod server;
+mod server_connection;
 mod tls;
 
-pub use client::{CallError, Caller};
-pub use lane::Lane;
-pub use server::{Requester, Router, RpcServer};
+pub use blocking_connection::BlockingRpcClient;
+pub use client::{RpcClient, RpcError};
+pub use server::{RpcPeer, RpcRouter, RpcServer};
 
 /// Largest request or response. Raft snapshots go in smaller pieces.
 pub const MESSAGE_BYTES_MAX: usize = 64 << 20;

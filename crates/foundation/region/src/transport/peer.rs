@@ -5,26 +5,26 @@ use std::sync::{Arc, RwLock};
 use quorate_base::NodeId;
 use tokio::time::Instant;
 
-use super::link::{Connected, Link};
+use super::client_connection::{RpcClientConnection, RpcConnectionHandle};
 
 /// The time and the error of the last failed attempt to connect to a node.
-struct Failed {
+struct ConnectFailure {
     at: Instant,
     why: String,
 }
 
 /// The cached RPC connection to one node at one address.
-pub(super) struct Peer {
+pub(super) struct CachedPeerConnection {
     pub(super) node: NodeId,
     /// The version of the revocation list against which the node's certificate was checked.
     pub(super) directory_version: u64,
-    connected: RwLock<Option<Connected>>,
-    connecting: tokio::sync::Mutex<Option<Failed>>,
+    connected: RwLock<Option<RpcConnectionHandle>>,
+    connecting: tokio::sync::Mutex<Option<ConnectFailure>>,
 }
 
-impl Peer {
-    pub(super) fn new(node: NodeId, directory_version: u64) -> Peer {
-        Peer {
+impl CachedPeerConnection {
+    pub(super) fn new(node: NodeId, directory_version: u64) -> CachedPeerConnection {
+        CachedPeerConnection {
             node,
             directory_version,
             connected: RwLock::default(),
@@ -35,8 +35,8 @@ impl Peer {
     /// The connection, made by `connect` when there is none. Concurrent callers wait for the same attempt, and share its failure.
     pub(super) async fn link(
         &self,
-        connect: impl AsyncFnOnce() -> Result<Connected, String>,
-    ) -> Result<Arc<Link>, String> {
+        connect: impl AsyncFnOnce() -> Result<RpcConnectionHandle, String>,
+    ) -> Result<Arc<RpcClientConnection>, String> {
         if let Some(link) = self.kept() {
             return Ok(link);
         }
@@ -57,7 +57,7 @@ impl Peer {
             }
             Err(why) => {
                 let at = Instant::now();
-                *failed = Some(Failed {
+                *failed = Some(ConnectFailure {
                     at,
                     why: why.clone(),
                 });
@@ -66,7 +66,7 @@ impl Peer {
         }
     }
 
-    fn kept(&self) -> Option<Arc<Link>> {
+    fn kept(&self) -> Option<Arc<RpcClientConnection>> {
         let connected = self.connected.read().expect("no holder panics");
         let link = &connected.as_ref()?.link;
         (!link.has_ended()).then(|| link.clone())

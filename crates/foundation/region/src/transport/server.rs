@@ -17,15 +17,15 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 use webpki::EndEntityCert;
 
-use quorate_base::{Boxed, NodeId, RegionName};
+use quorate_base::{BoxedFuture, NodeId, RegionName};
 
-use super::answering::Answering;
+use super::blocking_connection::{self, BlockingFrameStream};
 use super::duplex;
-use super::lane::{self, Connection};
-use super::near::{self, LocalListener};
+use super::same_host::{self, LocalListener};
+use super::server_connection::RpcServerConnection;
 use super::tls::{LANE_PROTOCOL, server_config};
-use crate::directory::KnownDirectory;
-use crate::identity::{Identity, IdentityError, NEIGHBOUR_SUFFIX, node_name, peer_name};
+use crate::directory::CachedNodeDirectory;
+use crate::identity::{IdentityError, NEIGHBOUR_SUFFIX, ProcessIdentity, node_name, peer_name};
 
 /// Longest wait for a caller's handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,14 +35,14 @@ pub(super) const NOT_COUNTED: &str = "this process's certificate does not count 
 
 /// The caller of an RPC: a process of the region or a linked region, proven by its certificate.
 #[derive(Clone)]
-pub struct Requester {
+pub struct RpcPeer {
     certificate: Arc<CertificateDer<'static>>,
     neighbour: Option<RegionName>,
     is_on_lane: bool,
 }
 
-impl Requester {
-    fn new(certificate: CertificateDer<'static>) -> Requester {
+impl RpcPeer {
+    fn new(certificate: CertificateDer<'static>) -> RpcPeer {
         let neighbour = EndEntityCert::try_from(&certificate)
             .ok()
             .and_then(|parsed| {
@@ -53,21 +53,21 @@ impl Requester {
                     .parse()
                     .ok()
             });
-        Requester {
+        RpcPeer {
             certificate: Arc::new(certificate),
             neighbour,
             is_on_lane: false,
         }
     }
 
-    fn on_lane(self) -> Requester {
-        Requester {
+    fn on_lane(self) -> RpcPeer {
+        RpcPeer {
             is_on_lane: true,
             ..self
         }
     }
 
-    /// Whether the call came on a dedicated low-latency connection (a [`super::Lane`]). Its handler then has a thread to itself,
+    /// Whether the call came on a dedicated low-latency connection (a [`super::BlockingRpcClient`]). Its handler then has a thread to itself,
     /// and may block.
     #[must_use]
     pub fn is_on_lane(&self) -> bool {
@@ -101,30 +101,29 @@ impl Requester {
     }
 }
 
-/// An RPC handler's future.
-pub(super) type Handling = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send>>;
-type Handler = Box<dyn Fn(Requester, Bytes) -> Handling + Send + Sync>;
+pub(super) type RpcHandlerFuture = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send>>;
+type RpcHandler = Box<dyn Fn(RpcPeer, Bytes) -> RpcHandlerFuture + Send + Sync>;
 
 /// A node's RPC handlers, by method name.
 #[derive(Default)]
-pub struct Router {
-    handlers: HashMap<&'static str, Handler>,
+pub struct RpcRouter {
+    handlers: HashMap<&'static str, RpcHandler>,
     for_neighbours: HashSet<&'static str>,
     /// If set, every request is refused with this reason.
     refusal: Option<&'static str>,
 }
 
-impl Router {
-    /// Adds a method. An `Err` answer reaches the caller as `CallError::Refused`. Work that `handle` does before its first await
+impl RpcRouter {
+    /// Adds a method. An `Err` answer reaches the caller as `RpcError::Refused`. Work that `handle` does before its first await
     /// holds up the connection's other calls: long work yields first.
     pub fn on<Q, A, F, Fut>(&mut self, method: &'static str, handle: F)
     where
         Q: DeserializeOwned + Send + 'static,
         A: Serialize,
-        F: Fn(Requester, Q) -> Fut + Send + Sync + 'static,
+        F: Fn(RpcPeer, Q) -> Fut + Send + Sync + 'static,
         Fut: Future<Output = Result<A, String>> + Send + 'static,
     {
-        let handler: Handler = Box::new(move |requester, body| {
+        let handler: RpcHandler = Box::new(move |requester, body| {
             let question = postcard::from_bytes::<Q>(&body);
             let answer = question.map(|question| handle(requester, question));
             Box::pin(async move {
@@ -147,9 +146,9 @@ impl Router {
     pub(super) fn handle(
         &self,
         method: &[u8],
-        requester: Requester,
+        requester: RpcPeer,
         question: Bytes,
-    ) -> Option<Handling> {
+    ) -> Option<RpcHandlerFuture> {
         if let Some(why) = self.refusal {
             return Some(Box::pin(std::future::ready(Err(why.to_owned()))));
         }
@@ -166,7 +165,7 @@ pub struct RpcServer {
     listener: TcpListener,
     tls: TlsAcceptor,
     region: RegionName,
-    directory: KnownDirectory,
+    directory: CachedNodeDirectory,
 }
 
 impl RpcServer {
@@ -176,7 +175,7 @@ impl RpcServer {
     /// When the address is taken or the identity's certificates cannot be used.
     pub async fn bind(
         address: SocketAddr,
-        identity: &Identity,
+        identity: &ProcessIdentity,
     ) -> Result<RpcServer, IdentityError> {
         let tls = TlsAcceptor::from(server_config(identity)?);
         let listener = TcpListener::bind(address)
@@ -186,19 +185,19 @@ impl RpcServer {
             listener,
             tls,
             region: identity.map.region.clone(),
-            directory: KnownDirectory::default(),
+            directory: CachedNodeDirectory::default(),
         })
     }
 
     /// Refuses callers whose certificates are revoked in `directory`, including those that are already connected.
     #[must_use]
-    pub fn with_directory(mut self, directory: KnownDirectory) -> RpcServer {
+    pub fn with_directory(mut self, directory: CachedNodeDirectory) -> RpcServer {
         self.directory = directory;
         self
     }
 
     /// Answers calls until the future is dropped.
-    pub fn serve(self, mut router: Router) -> Boxed<'static, ()> {
+    pub fn serve(self, mut router: RpcRouter) -> BoxedFuture<'static, ()> {
         Box::pin(async move {
             let listener = match LocalListener::open() {
                 Ok(listener) => Some(listener),
@@ -209,19 +208,19 @@ impl RpcServer {
             };
             if let Some(listener) = listener.clone() {
                 let for_lanes = listener.clone();
-                router.on(near::LANE_METHOD, move |requester: Requester, (): ()| {
+                router.on(same_host::LANE_METHOD, move |requester: RpcPeer, (): ()| {
                     std::future::ready(for_lanes.expect(requester.on_lane()))
                 });
-                router.offer_to_neighbours(near::METHOD);
-                router.on(near::METHOD, move |requester, (): ()| {
+                router.offer_to_neighbours(same_host::METHOD);
+                router.on(same_host::METHOD, move |requester, (): ()| {
                     std::future::ready(listener.expect(requester))
                 });
             }
-            let answering = Arc::new(Answers {
+            let answering = Arc::new(RpcServerState {
                 router: Arc::new(router),
                 directory: self.directory.clone(),
             });
-            let near = serve_near(listener, answering.clone());
+            let near = serve_same_host(listener, answering.clone());
             tokio::select! {
                 () = self.serve_far(answering) => {}
                 () = near => {}
@@ -229,7 +228,7 @@ impl RpcServer {
         })
     }
 
-    async fn serve_far(&self, answers: Arc<Answers>) {
+    async fn serve_far(&self, answers: Arc<RpcServerState>) {
         loop {
             match self.listener.accept().await {
                 Ok((stream, _)) => {
@@ -247,7 +246,7 @@ impl RpcServer {
 }
 
 /// Accepts RPC connections over Unix sockets and in-process pipes. Such a caller must first have got a token over TLS.
-async fn serve_near(listener: Option<LocalListener>, answers: Arc<Answers>) {
+async fn serve_same_host(listener: Option<LocalListener>, answers: Arc<RpcServerState>) {
     let Some(listener) = listener else {
         return std::future::pending().await;
     };
@@ -257,7 +256,7 @@ async fn serve_near(listener: Option<LocalListener>, answers: Arc<Answers>) {
     );
 }
 
-async fn serve_pipes(listener: &LocalListener, answers: &Arc<Answers>) {
+async fn serve_pipes(listener: &LocalListener, answers: &Arc<RpcServerState>) {
     let mut pipes = listener.pipes();
     while let Some(mut pipe) = pipes.recv().await {
         let listener = listener.clone();
@@ -265,13 +264,13 @@ async fn serve_pipes(listener: &LocalListener, answers: &Arc<Answers>) {
         tokio::spawn(async move {
             if let Some(requester) = listener.admit(&mut pipe).await {
                 let (reader, writer) = tokio::io::split(pipe);
-                answers.give(reader, writer, requester, None).await;
+                answers.answer_calls(reader, writer, requester, None).await;
             }
         });
     }
 }
 
-async fn serve_sockets(listener: &LocalListener, answers: &Arc<Answers>) {
+async fn serve_sockets(listener: &LocalListener, answers: &Arc<RpcServerState>) {
     loop {
         match listener.accept().await {
             Ok(mut stream) => {
@@ -281,11 +280,14 @@ async fn serve_sockets(listener: &LocalListener, answers: &Arc<Answers>) {
                     if let Some(requester) = listener.admit(&mut stream).await {
                         if requester.is_on_lane {
                             return answers
-                                .give_on_lane(Connection::over_unix(stream), requester)
+                                .answer_blocking_calls(
+                                    BlockingFrameStream::over_unix(stream),
+                                    requester,
+                                )
                                 .await;
                         }
                         let (reader, writer) = stream.into_split();
-                        answers.give(reader, writer, requester, None).await;
+                        answers.answer_calls(reader, writer, requester, None).await;
                     }
                 });
             }
@@ -304,7 +306,7 @@ async fn serve_connection(
     stream: TcpStream,
     tls: &TlsAcceptor,
     region: &RegionName,
-    answers: &Answers,
+    answers: &RpcServerState,
 ) {
     let peer = stream.peer_addr().ok();
     let handshake = async { tls.accept(duplex::prepare(stream)?).await };
@@ -319,7 +321,7 @@ async fn serve_connection(
         .1
         .peer_certificates()
         .and_then(|chain| chain.first().cloned());
-    let requester = certificate.map(|c| Requester::new(c.into_owned()));
+    let requester = certificate.map(|c| RpcPeer::new(c.into_owned()));
     let Some(requester) =
         requester.filter(|requester| requester.is_of(region) || requester.neighbour.is_some())
     else {
@@ -329,29 +331,36 @@ async fn serve_connection(
         );
     };
     if stream.get_ref().1.alpn_protocol() == Some(LANE_PROTOCOL) {
-        let connection = Connection::over_tls(stream.into_inner());
-        return answers.give_on_lane(connection, requester.on_lane()).await;
+        let connection = BlockingFrameStream::over_tls(stream.into_inner());
+        return answers
+            .answer_blocking_calls(connection, requester.on_lane())
+            .await;
     }
     let (reader, writer) = tokio::io::split(stream);
-    answers.give(reader, writer, requester, peer).await;
+    answers.answer_calls(reader, writer, requester, peer).await;
 }
 
 /// The RPC server's handlers, and the state that authorizes callers.
-struct Answers {
-    router: Arc<Router>,
-    directory: KnownDirectory,
+struct RpcServerState {
+    router: Arc<RpcRouter>,
+    directory: CachedNodeDirectory,
 }
 
-impl Answers {
+impl RpcServerState {
     /// Serves the RPCs of a dedicated, blocking low-latency connection. A refused caller is just disconnected, and learns why on
     /// its ordinary connection.
-    async fn give_on_lane(&self, connection: io::Result<Connection>, requester: Requester) {
+    async fn answer_blocking_calls(
+        &self,
+        connection: io::Result<BlockingFrameStream>,
+        requester: RpcPeer,
+    ) {
         let certificate = requester.certificate.clone();
         if requester.neighbour.is_some() || !self.directory.accepts(&certificate) {
             return;
         }
-        let served =
-            async { lane::serve(connection?, Arc::downgrade(&self.router), requester).await };
+        let served = async {
+            blocking_connection::serve(connection?, Arc::downgrade(&self.router), requester).await
+        };
         tokio::select! {
             () = self.directory.refuses(&certificate) => {}
             ended = served => tracing::debug!(?ended, "a lane ended"),
@@ -359,11 +368,11 @@ impl Answers {
     }
 
     /// Answers the calls of one connection until it ends, or the caller's certificate is revoked.
-    async fn give(
+    async fn answer_calls(
         &self,
         reader: impl AsyncRead + Unpin,
         writer: impl AsyncWrite + Unpin,
-        requester: Requester,
+        requester: RpcPeer,
         peer: Option<SocketAddr>,
     ) {
         let certificate = requester.certificate.clone();
@@ -373,12 +382,12 @@ impl Answers {
         } else {
             // Log a warning, so that the operator learns why the process with the revoked certificate does nothing.
             tracing::warn!(?peer, "refused a certificate that does not count any more");
-            Arc::new(Router {
+            Arc::new(RpcRouter {
                 refusal: Some(NOT_COUNTED),
-                ..Router::default()
+                ..RpcRouter::default()
             })
         };
-        let answering = Answering::new(router, requester);
+        let answering = RpcServerConnection::new(router, requester);
         let run = duplex::run(reader, writer, answering.outbox(), |frame| {
             answering.receive(frame)
         });

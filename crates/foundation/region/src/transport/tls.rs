@@ -8,7 +8,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
-use crate::identity::{Identity, IdentityError};
+use crate::identity::{IdentityError, ProcessIdentity};
 
 /// The protocol's name and version (ALPN): a process of another version is refused in the handshake.
 const PROTOCOL: &[u8] = b"quorate/1";
@@ -21,7 +21,7 @@ fn tls_error(e: impl std::fmt::Display) -> IdentityError {
 }
 
 fn parts(
-    identity: &Identity,
+    identity: &ProcessIdentity,
 ) -> Result<
     (
         RootCertStore,
@@ -40,7 +40,9 @@ fn parts(
 }
 
 /// Accepts callers that the region's CA vouches for, and nobody else.
-pub(crate) fn server_config(identity: &Identity) -> Result<Arc<ServerConfig>, IdentityError> {
+pub(crate) fn server_config(
+    identity: &ProcessIdentity,
+) -> Result<Arc<ServerConfig>, IdentityError> {
     let (roots, chain, key) = parts(identity)?;
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider())
         .build()
@@ -56,7 +58,9 @@ pub(crate) fn server_config(identity: &Identity) -> Result<Arc<ServerConfig>, Id
 }
 
 /// Builds the mutual TLS configuration of an RPC client. It accepts only nodes whose certificate chains to the region's CA.
-pub(crate) fn client_config(identity: &Identity) -> Result<Arc<ClientConfig>, IdentityError> {
+pub(crate) fn client_config(
+    identity: &ProcessIdentity,
+) -> Result<Arc<ClientConfig>, IdentityError> {
     let (roots, chain, key) = parts(identity)?;
     let mut config = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])

@@ -8,20 +8,20 @@ use serde_json::Value;
 
 use quorate_base::{AccountId, RegionName};
 
-use crate::client::described::{from_xml, text};
-use crate::service::{Call, Service};
+use crate::client::response_tree::{from_xml, text};
+use crate::service::{AwsService, VerifiedCall};
 
 /// A service that speaks AWS's Query protocol: its SigV4 signing name and its API version.
-pub type QueryApi = (&'static str, &'static str);
+pub type QueryApiId = (&'static str, &'static str);
 /// RDS.
-pub const RDS: QueryApi = ("rds", "2014-10-31");
+pub const RDS: QueryApiId = ("rds", "2014-10-31");
 /// ElastiCache.
-pub const CACHES: QueryApi = ("elasticache", "2015-02-02");
+pub const CACHES: QueryApiId = ("elasticache", "2015-02-02");
 
 /// The APIs of one region, as one account calls them.
-pub struct Client<'a> {
+pub struct InProcessClient<'a> {
     /// The AWS service implementations in this process that the client can call.
-    pub services: &'a [Arc<dyn Service>],
+    pub services: &'a [Arc<dyn AwsService>],
     /// The region whose APIs are called.
     pub region: &'a RegionName,
     /// The AWS account that makes the calls.
@@ -33,7 +33,7 @@ pub struct Client<'a> {
 /// An error that a service answered with.
 #[derive(Debug, thiserror::Error)]
 #[error("{action} was refused with {code}: {}.", message.trim_end_matches('.'))]
-pub struct Refused {
+pub struct ServiceErrorResponse {
     /// HTTP's status.
     pub status: StatusCode,
     /// The error code in the service's response.
@@ -42,14 +42,14 @@ pub struct Refused {
     message: String,
 }
 
-impl Client<'_> {
+impl InProcessClient<'_> {
     /// Calls an action of a Query API, and returns its result.
     pub async fn query(
         &self,
-        (service, version): QueryApi,
+        (service, version): QueryApiId,
         action: &str,
         parameters: &[(&str, &str)],
-    ) -> Result<Value, Refused> {
+    ) -> Result<Value, ServiceErrorResponse> {
         let body = form_urlencoded::Serializer::new(String::new())
             .extend_pairs([("Action", action), ("Version", version)])
             .extend_pairs(parameters)
@@ -63,7 +63,7 @@ impl Client<'_> {
         if status.is_success() {
             return Ok(answer[format!("{action}Response")][0][format!("{action}Result")].take());
         }
-        Err(Refused {
+        Err(ServiceErrorResponse {
             status,
             action: action.to_owned(),
             code: text(&answer, "Error.Code"),
@@ -72,13 +72,21 @@ impl Client<'_> {
     }
 
     /// Calls a DynamoDB operation, and returns its result.
-    pub async fn dynamodb(&self, operation: &str, body: Value) -> Result<Value, Refused> {
+    pub async fn dynamodb(
+        &self,
+        operation: &str,
+        body: Value,
+    ) -> Result<Value, ServiceErrorResponse> {
         self.json("dynamodb", "DynamoDB_20120810", operation, body)
             .await
     }
 
     /// Calls a CloudWatch operation, and returns its result.
-    pub async fn cloudwatch(&self, operation: &str, body: Value) -> Result<Value, Refused> {
+    pub async fn cloudwatch(
+        &self,
+        operation: &str,
+        body: Value,
+    ) -> Result<Value, ServiceErrorResponse> {
         self.json(
             "monitoring",
             "GraniteServiceVersion20100801",
@@ -94,7 +102,7 @@ impl Client<'_> {
         prefix: &str,
         operation: &str,
         body: Value,
-    ) -> Result<Value, Refused> {
+    ) -> Result<Value, ServiceErrorResponse> {
         let mut headers = HeaderMap::from_iter([(
             CONTENT_TYPE,
             HeaderValue::from_static("application/x-amz-json-1.0"),
@@ -111,7 +119,7 @@ impl Client<'_> {
             .next()
             .unwrap_or_default()
             .to_owned();
-        Err(Refused {
+        Err(ServiceErrorResponse {
             status,
             action: operation.to_owned(),
             code,
@@ -124,7 +132,7 @@ impl Client<'_> {
             .services
             .iter()
             .find(|service| service.signing_name() == name);
-        let call = Call {
+        let call = VerifiedCall {
             region: self.region.clone(),
             account: self.account.clone(),
             access_key: String::new(),
@@ -146,8 +154,8 @@ impl Client<'_> {
     }
 }
 
-fn unreadable(action: &str, why: impl std::fmt::Display) -> Refused {
-    Refused {
+fn unreadable(action: &str, why: impl std::fmt::Display) -> ServiceErrorResponse {
+    ServiceErrorResponse {
         status: StatusCode::BAD_GATEWAY,
         action: action.to_owned(),
         code: String::from("an unreadable answer"),

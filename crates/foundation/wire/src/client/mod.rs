@@ -1,7 +1,7 @@
 //! Calls from one service of a gateway to another, without the network between.
 
 mod calls;
-mod described;
+mod response_tree;
 
-pub use calls::{CACHES, Client, QueryApi, RDS, Refused};
-pub use described::{at, from_xml, text, texts};
+pub use calls::{CACHES, InProcessClient, QueryApiId, RDS, ServiceErrorResponse};
+pub use response_tree::{at, from_xml, text, texts};

@@ -1,76 +1,76 @@
-//! The dispatcher: it makes a [`Service`] of every [`Api`].
+//! The dispatcher: it makes a [`AwsService`] of every [`FrameworkApi`].
 
 use bytes::Bytes;
 use http::{HeaderMap, Response};
 use serde_json::{Map, Value};
 
-use super::{Codes, Format, Given, Input, Output, Refusal};
-use crate::access::{Depth, Need, Needs, Operation};
+use super::{ApiCallError, ApiFormat, ErrorCodeTable, Input, OperationOutput, RawParameters};
+use crate::access::{ApiOperation, ContextDepth, RequiredPermission, RequiredPermissions};
 use crate::error::FrontDoorError;
 use crate::model::Operations;
 use crate::protocol::Protocol;
 use crate::query_service::{IGNORED_HEADER, ignored};
-use crate::service::{Answer, Call, Service, Side};
+use crate::service::{ApiResponseFuture, AwsService, LocalOrUpstream, VerifiedCall};
 
 /// The service-specific parts of a small AWS API: its protocol, operations, error codes and handlers.
-pub trait Api: Sized + Send + Sync {
+pub trait FrameworkApi: Sized + Send + Sync {
     /// The service name in the credential scope.
     const SIGNING_NAME: &'static str;
     /// The prefix of the service's `x-amz-target` header, by which an unsigned request is recognised.
     const TARGET: Option<&'static str> = None;
     /// The service's wire protocol.
-    const FORMAT: Format;
+    const FORMAT: ApiFormat;
     /// The service's error codes.
-    const CODES: Codes;
+    const CODES: ErrorCodeTable;
     /// The operations that the service offers.
     type Op: Operations;
     /// The type that holds the parsed request parameters of the service's operations.
     type Input: Input;
 
     /// The operation's name, and its request parameters.
-    fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
+    fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
         Self::FORMAT.decode(call)
     }
 
     /// Chooses whether Quorate answers this call, or forwards it to the configured upstream endpoint. Operations that Quorate does
     /// not offer are always forwarded.
-    fn route(&self, _parsed: &Parsed<'_, Self>) -> Side {
-        Side::Here
+    fn route(&self, _parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
+        LocalOrUpstream::Here
     }
 
-    /// The IAM permissions that this API call requires. See [`Service::needs`].
+    /// The IAM permissions that this API call requires. See [`AwsService::needs`].
     fn permissions(
         &self,
-        parsed: &Parsed<'_, Self>,
-    ) -> impl Future<Output = Result<Vec<Need>, Refusal>> + Send;
+        parsed: &ParsedCall<'_, Self>,
+    ) -> impl Future<Output = Result<Vec<RequiredPermission>, ApiCallError>> + Send;
 
     /// Carries the operation out.
     fn perform(
         &self,
-        parsed: &Parsed<'_, Self>,
-    ) -> impl Future<Output = Result<Output, Refusal>> + Send;
+        parsed: &ParsedCall<'_, Self>,
+    ) -> impl Future<Output = Result<OperationOutput, ApiCallError>> + Send;
 }
 
 /// A call of an operation that is offered.
-pub struct Parsed<'a, A: Api> {
+pub struct ParsedCall<'a, A: FrameworkApi> {
     /// The call.
-    pub call: &'a Call,
+    pub call: &'a VerifiedCall,
     /// The called operation.
     pub operation: A::Op,
     /// The operation's request parameters.
     pub input: A::Input,
-    given: Given,
+    given: RawParameters,
 }
 
-impl<'a, A: Api> Parsed<'a, A> {
+impl<'a, A: FrameworkApi> ParsedCall<'a, A> {
     /// An operation with these request parameters.
     pub fn new(
-        call: &'a Call,
+        call: &'a VerifiedCall,
         operation: A::Op,
         members: Map<String, Value>,
-    ) -> Result<Self, Refusal> {
-        let mut given = Given::new(operation.signature(), members);
-        Ok(Parsed {
+    ) -> Result<Self, ApiCallError> {
+        let mut given = RawParameters::new(operation.signature(), members);
+        Ok(ParsedCall {
             call,
             operation,
             input: A::Input::take(&mut given)?,
@@ -78,23 +78,26 @@ impl<'a, A: Api> Parsed<'a, A> {
         })
     }
 
-    fn read(call: &'a Call) -> Result<Self, Refusal> {
+    fn read(call: &'a VerifiedCall) -> Result<Self, ApiCallError> {
         let (name, members) = A::decode(call)?;
-        Parsed::new(
+        ParsedCall::new(
             call,
-            A::Op::parse(&name).ok_or(Refusal::NotOffered(name))?,
+            A::Op::parse(&name).ok_or(ApiCallError::NotOffered(name))?,
             members,
         )
     }
 }
 
-async fn answer<A: Api>(api: &A, call: &Call) -> Result<Response<Bytes>, Refusal> {
-    let parsed = Parsed::<A>::read(call)?;
+async fn answer<A: FrameworkApi>(
+    api: &A,
+    call: &VerifiedCall,
+) -> Result<Response<Bytes>, ApiCallError> {
+    let parsed = ParsedCall::<A>::read(call)?;
     if let Some((name, why)) = A::Input::REFUSED
         .iter()
         .find(|(name, _)| parsed.given.asks_for(name))
     {
-        return Err(Refusal::Invalid(format!(
+        return Err(ApiCallError::Invalid(format!(
             "{name} is not offered here: {why}."
         )));
     }
@@ -106,7 +109,7 @@ async fn answer<A: Api>(api: &A, call: &Call) -> Result<Response<Bytes>, Refusal
     Ok(response)
 }
 
-impl<A: Api> Service for A {
+impl<A: FrameworkApi> AwsService for A {
     fn signing_name(&self) -> &'static str {
         A::SIGNING_NAME
     }
@@ -119,34 +122,34 @@ impl<A: Api> Service for A {
     }
 
     fn has_several_protocols(&self) -> bool {
-        matches!(A::FORMAT, Format::Any(_))
+        matches!(A::FORMAT, ApiFormat::Any(_))
     }
 
-    fn side(&self, call: &Call) -> Side {
-        match Parsed::read(call) {
+    fn side(&self, call: &VerifiedCall) -> LocalOrUpstream {
+        match ParsedCall::read(call) {
             Ok(parsed) => self.route(&parsed),
-            Err(Refusal::NotOffered(_)) => Side::There,
+            Err(ApiCallError::NotOffered(_)) => LocalOrUpstream::There,
             // Answer a malformed call here instead of forwarding it upstream, so that the client gets Quorate's parse error.
-            Err(_) => Side::Here,
+            Err(_) => LocalOrUpstream::Here,
         }
     }
 
-    fn operation(&self, call: &Call) -> Option<Operation> {
+    fn operation(&self, call: &VerifiedCall) -> Option<ApiOperation> {
         A::decode(call).ok().map(|(name, _)| A::Op::audited(&name))
     }
 
-    fn needs<'a>(&'a self, call: &'a Call, _: Depth) -> Needs<'a> {
+    fn needs<'a>(&'a self, call: &'a VerifiedCall, _: ContextDepth) -> RequiredPermissions<'a> {
         Box::pin(async move {
-            let needs = match Parsed::read(call) {
+            let needs = match ParsedCall::read(call) {
                 Ok(parsed) => self.permissions(&parsed).await,
-                Err(Refusal::NotOffered(_)) => Ok(Vec::new()),
+                Err(ApiCallError::NotOffered(_)) => Ok(Vec::new()),
                 Err(refusal) => Err(refusal),
             };
             needs.map_err(|refusal| A::CODES.error(&refusal))
         })
     }
 
-    fn call(&self, call: Call) -> Answer<'_> {
+    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
         Box::pin(async move {
             let request = &call.request_id;
             answer(self, &call).await.unwrap_or_else(|refusal| {

@@ -6,18 +6,18 @@ use serde_json::{Map, Value, json};
 
 use quorate_base::UnixMillis;
 
-use super::{Refusal, nest};
+use super::{ApiCallError, nest};
 use crate::access::target_operation;
 use crate::error::FrontDoorError;
 use crate::protocol::{Protocol, respond};
-use crate::query::{Form, QueryError};
+use crate::query::{QueryError, QueryForm};
 use crate::query_response;
-use crate::service::Call;
-use crate::xml::Element;
+use crate::service::VerifiedCall;
+use crate::xml::XmlElement;
 
 /// The protocol of a service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Format {
+pub enum ApiFormat {
     /// AWS's JSON protocol, in which the header `x-amz-target` names the operation.
     Json,
     /// JSON 1.1, with Secrets Manager's spelling of errors.
@@ -31,18 +31,18 @@ pub enum Format {
 }
 
 /// The result of an operation.
-pub enum Output {
+pub enum OperationOutput {
     /// A result for JSON and CBOR. Null fields are left out.
     Json(Value),
     /// A result for the Query protocol, as XML elements.
-    Xml(Vec<Element>),
+    Xml(Vec<XmlElement>),
 }
 
-impl Format {
+impl ApiFormat {
     /// Decodes a request in the Query protocol, or in JSON with `x-amz-target`. Returns the operation's name and its parameters.
-    pub fn decode(self, call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
-        if let Format::Query(_) = self {
-            let form = Form::of_request(&call.target, &call.body)?;
+    pub fn decode(self, call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
+        if let ApiFormat::Query(_) = self {
+            let form = QueryForm::of_request(&call.target, &call.body)?;
             let action = form
                 .root()
                 .text("Action")
@@ -53,7 +53,7 @@ impl Format {
             ));
         }
         let members = serde_json::from_slice(&call.body)
-            .map_err(|_| Refusal::Unreadable("it is not a JSON object".into()))?;
+            .map_err(|_| ApiCallError::Unreadable("it is not a JSON object".into()))?;
         Ok((
             target_operation(call).unwrap_or_default().to_owned(),
             members,
@@ -62,9 +62,14 @@ impl Format {
 
     /// Encodes a successful operation's result as an HTTP response in this protocol.
     #[must_use]
-    pub fn success(self, call: &Call, operation: &str, output: Output) -> Response<Bytes> {
+    pub fn success(
+        self,
+        call: &VerifiedCall,
+        operation: &str,
+        output: OperationOutput,
+    ) -> Response<Bytes> {
         let mut members = match output {
-            Output::Xml(elements) => {
+            OperationOutput::Xml(elements) => {
                 return query_response::success(
                     operation,
                     self.namespace().unwrap_or_default(),
@@ -72,11 +77,11 @@ impl Format {
                     &call.request_id,
                 );
             }
-            Output::Json(members) => members,
+            OperationOutput::Json(members) => members,
         };
         drop_nulls(&mut members);
         match self {
-            Format::Any(_) => {
+            ApiFormat::Any(_) => {
                 Protocol::of("", &call.target, &call.headers).structure(StatusCode::OK, &members)
             }
             _ => self.json(StatusCode::OK, &members),
@@ -93,7 +98,7 @@ impl Format {
                 request_id,
             );
         }
-        let message = if self == Format::Json11 {
+        let message = if self == ApiFormat::Json11 {
             "Message"
         } else {
             "message"
@@ -110,15 +115,15 @@ impl Format {
 
     fn namespace(self) -> Option<&'static str> {
         match self {
-            Format::Query(namespace) | Format::Any(namespace) => Some(namespace),
+            ApiFormat::Query(namespace) | ApiFormat::Any(namespace) => Some(namespace),
             _ => None,
         }
     }
 
     fn json(self, status: StatusCode, members: &Value) -> Response<Bytes> {
         let kind = match self {
-            Format::Json11 => "application/x-amz-json-1.1",
-            Format::Rest => "application/json",
+            ApiFormat::Json11 => "application/x-amz-json-1.1",
+            ApiFormat::Rest => "application/json",
             _ => "application/x-amz-json-1.0",
         };
         respond(status, kind, members.to_string().into())

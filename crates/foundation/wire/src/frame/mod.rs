@@ -4,19 +4,19 @@
 //! Must not know any resource.
 
 mod api;
+mod call_error;
 mod form;
 mod format;
-mod member;
 mod pager;
-mod refusal;
+mod parameter;
 mod tagging;
 #[cfg(test)]
 mod tests;
 
-pub use api::{Api, Parsed};
+pub use api::{FrameworkApi, ParsedCall};
+pub use call_error::{ApiCallError, ErrorCodeTable, Reply, require};
 pub use form::nest;
-pub use format::{Format, Output, date};
-pub use member::{Given, Input, Member, object};
+pub use format::{ApiFormat, OperationOutput, date};
 pub use pager::{Pager, by_position};
-pub use refusal::{Codes, Refusal, Reply, require};
+pub use parameter::{Input, Member, RawParameters, object};
 pub use tagging::{TagChange, TagList, TagMap};

@@ -1,6 +1,6 @@
 //! Pagination of lists. A token is the key of the last item returned, so it stays valid if that item is deleted.
 
-use super::{Member, Refusal};
+use super::{ApiCallError, Member};
 
 /// The page that a request asks for.
 pub struct Pager {
@@ -10,11 +10,11 @@ pub struct Pager {
 
 impl Pager {
     /// Describes a page of at most `size` items, which starts after the position in the pagination token.
-    pub fn new(size: u64, token: &Member<String>) -> Result<Pager, Refusal> {
+    pub fn new(size: u64, token: &Member<String>) -> Result<Pager, ApiCallError> {
         let after = token.non_empty().map(hex::decode).transpose();
         Ok(Pager {
             size: usize::try_from(size).unwrap_or(usize::MAX),
-            after: after.map_err(|_| Refusal::BadToken(token.name))?,
+            after: after.map_err(|_| ApiCallError::BadToken(token.name))?,
         })
     }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::{Member, Refusal};
-use crate::access::{Need, with_tagging};
+use super::{ApiCallError, Member};
+use crate::access::{RequiredPermission, with_tagging};
 use crate::tags::check_tag_map;
 
 /// A resource's tags: values by key.
@@ -13,32 +13,32 @@ pub type TagMap = BTreeMap<String, String>;
 
 /// Keys and values, in any of the shapes that AWS's services have for them.
 #[derive(Deserialize)]
-#[serde(from = "Shapes")]
+#[serde(from = "TagListShape")]
 pub struct TagList(pub Vec<(String, String)>);
 
 #[derive(Deserialize)]
 #[serde(untagged)]
-enum Shapes {
-    List(Vec<Pair>),
+enum TagListShape {
+    List(Vec<TagPair>),
     Map(TagMap),
 }
 
 #[derive(Deserialize)]
-struct Pair {
+struct TagPair {
     #[serde(rename = "Key", alias = "TagKey")]
     key: String,
     #[serde(rename = "Value", alias = "TagValue", default)]
     value: String,
 }
 
-impl From<Shapes> for TagList {
-    fn from(shapes: Shapes) -> TagList {
+impl From<TagListShape> for TagList {
+    fn from(shapes: TagListShape) -> TagList {
         TagList(match shapes {
-            Shapes::List(pairs) => pairs
+            TagListShape::List(pairs) => pairs
                 .into_iter()
                 .map(|pair| (pair.key, pair.value))
                 .collect(),
-            Shapes::Map(map) => map.into_iter().collect(),
+            TagListShape::Map(map) => map.into_iter().collect(),
         })
     }
 }
@@ -55,13 +55,13 @@ impl<'a> TagChange<'a> {
     pub fn read(
         tags: &Member<TagList>,
         keys: &'a Member<Vec<String>>,
-    ) -> Result<TagChange<'a>, Refusal> {
+    ) -> Result<TagChange<'a>, ApiCallError> {
         let added = tags
             .get()
             .into_iter()
             .flat_map(|list| list.0.clone())
             .collect();
-        check_tag_map(&added).map_err(Refusal::Invalid)?;
+        check_tag_map(&added).map_err(ApiCallError::Invalid)?;
         Ok(TagChange {
             added,
             removed: keys.items(),
@@ -69,17 +69,17 @@ impl<'a> TagChange<'a> {
     }
 
     /// A resource's tags after the change.
-    pub fn apply(&self, before: &TagMap) -> Result<TagMap, Refusal> {
+    pub fn apply(&self, before: &TagMap) -> Result<TagMap, ApiCallError> {
         let mut tags = before.clone();
         tags.extend(self.added.clone());
         tags.retain(|key, _| !self.removed.contains(key));
-        check_tag_map(&tags).map_err(Refusal::Invalid)?;
+        check_tag_map(&tags).map_err(ApiCallError::Invalid)?;
         Ok(tags)
     }
 
     /// The IAM permissions that a call requires: `own` for the operation itself, and those for adding and removing tags.
     #[must_use]
-    pub fn needs(&self, own: Need) -> Vec<Need> {
+    pub fn needs(&self, own: RequiredPermission) -> Vec<RequiredPermission> {
         with_tagging(own, &self.added, self.removed)
     }
 }

@@ -4,9 +4,12 @@ use std::task::{Context, Poll, Waker};
 
 use serde_json::{Value, json};
 
-use super::{Api, Codes, Format, Output, Pager, Parsed, Refusal, by_position};
-use crate::access::Need;
-use crate::service::{Call, Service};
+use super::{
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, Pager, ParsedCall,
+    by_position,
+};
+use crate::access::RequiredPermission;
+use crate::service::{AwsService, VerifiedCall};
 
 #[allow(unreachable_pub, reason = "a real service exports these")]
 mod model {
@@ -29,24 +32,30 @@ mod model {
     }
 }
 
-struct Numbers;
+struct SampleApi;
 
-impl Api for Numbers {
+impl FrameworkApi for SampleApi {
     const SIGNING_NAME: &'static str = "numbers";
-    const FORMAT: Format = Format::Json;
-    const CODES: Codes = Codes::with_invalid("Invalid");
+    const FORMAT: ApiFormat = ApiFormat::Json;
+    const CODES: ErrorCodeTable = ErrorCodeTable::with_invalid("Invalid");
     type Op = model::Op;
     type Input = model::Input;
 
-    async fn permissions(&self, _: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+    async fn permissions(
+        &self,
+        _: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         Ok(Vec::new())
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
         let input = &parsed.input;
         let (items, next) = Pager::new(input.limit.within(1..=9)?.unwrap_or(9), &input.marker)?
             .cut(by_position(1..=3));
-        Ok(Output::Json(
+        Ok(OperationOutput::Json(
             json!({ "Items": items, "Marker": next, "Secret": input.secret.text() }),
         ))
     }
@@ -55,7 +64,7 @@ impl Api for Numbers {
 /// Calls the sample service, and returns its JSON response. The header that lists ignored parameters is added as the field
 /// `Ignored`.
 fn ask(operation: &str, members: &Value) -> Value {
-    let mut answering = Numbers.call(Call {
+    let mut answering = SampleApi.call(VerifiedCall {
         region: "us-east-1".parse().unwrap(),
         account: Default::default(),
         access_key: String::new(),

@@ -4,8 +4,8 @@ use proptest::prelude::*;
 
 use super::*;
 
-fn form(text: &str) -> Form {
-    Form::parse(text.as_bytes()).unwrap()
+fn form(text: &str) -> QueryForm {
+    QueryForm::parse(text.as_bytes()).unwrap()
 }
 
 #[test]
@@ -28,7 +28,7 @@ fn the_three_spellings_of_a_list_read_alike() {
 fn parameters_can_be_read_by_other_names() {
     let given = form("A=1&B.Item.1=x&C=3");
     let word = |name: &str| (name != "C").then_some(if name == "A" { "Other" } else { "Items" });
-    let other = given.root().in_other_words(word, &[("D", "4")]);
+    let other = given.root().with_renamed(word, &[("D", "4")]);
     let root = other.root();
     assert_eq!((root.text("Other"), root.text("A")), (Some("1"), None));
     assert_eq!(root.texts("Items", "Item"), Some(vec!["x"]));
@@ -86,30 +86,31 @@ fn values_are_decoded_and_typed() {
 #[test]
 fn malformed_and_oversized_forms_are_refused() {
     for text in ["A=%", "A=%4", "A=%zz", "A=%ff", "=x", "A=1&A=2", "%C3=1"] {
-        assert!(Form::parse(text.as_bytes()).is_err(), "{text}");
+        assert!(QueryForm::parse(text.as_bytes()).is_err(), "{text}");
     }
     let long = format!("A={}", "x".repeat(VALUE_BYTES_MAX + 1));
     assert!(matches!(
-        Form::parse(long.as_bytes()),
+        QueryForm::parse(long.as_bytes()),
         Err(QueryError::TooLarge(_))
     ));
     let many: Vec<String> = (0..=PARAMETERS_MAX).map(|n| format!("P{n}=1")).collect();
     assert!(matches!(
-        Form::parse(many.join("&").as_bytes()),
+        QueryForm::parse(many.join("&").as_bytes()),
         Err(QueryError::TooLarge(_))
     ));
 }
 
 #[test]
 fn a_target_with_a_query_string_is_read_with_the_body() {
-    let form = Form::of_request("/?Action=X", b"Version=1\r\n").unwrap();
+    let form = QueryForm::of_request("/?Action=X", b"Version=1\r\n").unwrap();
     assert_eq!(form.root().text("Action"), Some("X"));
     assert_eq!(form.root().text("Version"), Some("1"));
 }
 
 #[test]
 fn only_the_named_parameters_and_their_items_are_lowered() {
-    let form = Form::parse(b"Engine=MySQL&EngineMode=Own&Ids.member.1=A&Tags.1.Engine=B").unwrap();
+    let form =
+        QueryForm::parse(b"Engine=MySQL&EngineMode=Own&Ids.member.1=A&Tags.1.Engine=B").unwrap();
     let form = form.with_lower_case(&["Engine", "Ids"]);
     let values = Vec::from_iter(form.pairs().map(|(_, value)| value));
     assert_eq!(values, ["mysql", "Own", "a", "B"]);
@@ -118,7 +119,7 @@ fn only_the_named_parameters_and_their_items_are_lowered() {
 proptest! {
     #[test]
     fn no_bytes_make_the_parser_panic(bytes in proptest::collection::vec(any::<u8>(), 0..512)) {
-        if let Ok(form) = Form::parse(&bytes) {
+        if let Ok(form) = QueryForm::parse(&bytes) {
             let root = form.root();
             let _ = (root.texts("A", "B"), root.structures("A", "B").len());
             for name in form.values.keys() {
@@ -129,7 +130,7 @@ proptest! {
 
     #[test]
     fn lists_are_found_under_any_names(text in "[AB.0-9&=%a-c]{0,200}") {
-        if let Ok(form) = Form::parse(text.as_bytes()) {
+        if let Ok(form) = QueryForm::parse(text.as_bytes()) {
             let _ = (form.root().texts("A", "B"), form.root().structures("B", "A"));
         }
     }
@@ -137,7 +138,7 @@ proptest! {
     #[test]
     fn encoded_values_come_back(value in "\\PC{0,64}") {
         let encoded: String = value.bytes().map(|b| format!("%{b:02X}")).collect();
-        let form = Form::parse(format!("V={encoded}").as_bytes()).unwrap();
+        let form = QueryForm::parse(format!("V={encoded}").as_bytes()).unwrap();
         prop_assert_eq!(form.root().raw("V"), Some(value.as_str()));
     }
 }

@@ -3,10 +3,10 @@
 use http::HeaderMap;
 
 use crate::error::FrontDoorError;
-use crate::sigv4::refusal;
+use crate::sigv4::errors;
 
 /// Decoded names and values of a query string, in the order in which they came.
-pub(crate) type Query = Vec<(Vec<u8>, Vec<u8>)>;
+pub(crate) type QueryPairs = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// Splits a request target into its path and its query string.
 pub(crate) fn split_target(target: &str) -> (&str, &str) {
@@ -17,7 +17,7 @@ pub(crate) fn split_target(target: &str) -> (&str, &str) {
 ///
 /// # Errors
 /// `MalformedQueryString` when an escape is cut short or is not hexadecimal.
-pub(crate) fn decode_query(query: &str) -> Result<Query, FrontDoorError> {
+pub(crate) fn decode_query(query: &str) -> Result<QueryPairs, FrontDoorError> {
     query
         .split('&')
         .filter(|pair| !pair.is_empty())
@@ -31,7 +31,7 @@ pub(crate) fn decode_query(query: &str) -> Result<Query, FrontDoorError> {
 fn decode(text: &str) -> Result<Vec<u8>, FrontDoorError> {
     let digit = |byte: Option<u8>| {
         let value = byte.and_then(|b| char::from(b).to_digit(16));
-        value.ok_or_else(refusal::malformed_query)
+        value.ok_or_else(errors::malformed_query)
     };
     let mut decoded = Vec::with_capacity(text.len());
     let mut bytes = text.bytes();
@@ -39,7 +39,7 @@ fn decode(text: &str) -> Result<Vec<u8>, FrontDoorError> {
         match byte {
             b'%' => {
                 let value = digit(bytes.next())? * 16 + digit(bytes.next())?;
-                decoded.push(u8::try_from(value).map_err(|_| refusal::malformed_query())?);
+                decoded.push(u8::try_from(value).map_err(|_| errors::malformed_query())?);
             }
             b'+' => decoded.push(b' '),
             other => decoded.push(other),
@@ -90,7 +90,7 @@ pub(crate) fn canonical_path(path: &str) -> String {
 }
 
 /// The query string sorted by encoded name, then value, without the signature itself.
-pub(crate) fn canonical_query(query: &Query) -> String {
+pub(crate) fn canonical_query(query: &QueryPairs) -> String {
     let mut pairs: Vec<(String, String)> = query
         .iter()
         .filter(|(name, _)| name != b"X-Amz-Signature")
@@ -146,7 +146,7 @@ pub(crate) fn canonical_headers(names: &[String], headers: &HeaderMap) -> Vec<u8
 pub(crate) fn canonical_request(
     method: &str,
     path: &str,
-    query: &Query,
+    query: &QueryPairs,
     signed_headers: &[String],
     headers: &HeaderMap,
     body_hash: &str,

@@ -14,9 +14,9 @@
 //! ```
 
 mod canonical;
+mod claimed_signature;
+mod errors;
 mod payload;
-mod presented;
-mod refusal;
 mod signing_key;
 pub mod token;
 mod verify;
@@ -24,8 +24,8 @@ mod verify;
 #[cfg(test)]
 mod tests;
 
-pub use payload::{CONTENT_SHA256, Payload, UNSIGNED_PAYLOAD};
-pub use presented::{Presented, Scope, session_token};
-pub use refusal::RequestTime;
-pub use signing_key::Secret;
-pub use verify::{SignedRequest, Verified, Verifier, sign};
+pub use claimed_signature::{ClaimedSignature, CredentialScope, session_token};
+pub use errors::RequestTime;
+pub use payload::{CONTENT_SHA256, PayloadVerifier, UNSIGNED_PAYLOAD};
+pub use signing_key::SecretAccessKey;
+pub use verify::{SignatureVerifier, SignedRequest, VerifiedSignature, sign};

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 use crate::error::FrontDoorError;
-use crate::sigv4::refusal;
+use crate::sigv4::errors;
 use crate::sigv4::signing_key::hmac;
 
 /// The header that says how a body is signed.
@@ -20,9 +20,9 @@ const CHUNK_BYTES_MAX: usize = 16 << 20;
 const LINE_BYTES_MAX: usize = 128;
 
 /// A streamed request body whose signature is being verified.
-pub struct Payload(Signed);
+pub struct PayloadVerifier(PayloadSigning);
 
-enum Signed {
+enum PayloadSigning {
     Not,
     /// A request body that is signed by one hash. Its last bytes are held back until that hash is verified.
     Whole {
@@ -30,10 +30,10 @@ enum Signed {
         hash: Sha256,
         held: Bytes,
     },
-    InChunks(Chunks),
+    InChunks(ChunkedBodyDecoder),
 }
 
-struct Chunks {
+struct ChunkedBodyDecoder {
     unread: BytesMut,
     signatures: Option<ChunkSignatures>,
     has_ended: bool,
@@ -46,30 +46,32 @@ pub(crate) struct ChunkSignatures {
     pub(crate) previous: String,
 }
 
-impl Payload {
-    pub(crate) fn of(headers: &HeaderMap, signatures: Option<ChunkSignatures>) -> Payload {
+impl PayloadVerifier {
+    pub(crate) fn of(headers: &HeaderMap, signatures: Option<ChunkSignatures>) -> PayloadVerifier {
         let claim = headers
             .get(CONTENT_SHA256)
             .map_or(UNSIGNED_PAYLOAD.as_bytes(), |value| value.as_bytes());
-        Payload(match hex::decode(claim) {
-            Ok(claimed) => Signed::Whole {
+        PayloadVerifier(match hex::decode(claim) {
+            Ok(claimed) => PayloadSigning::Whole {
                 claimed,
                 hash: Sha256::new(),
                 held: Bytes::new(),
             },
-            Err(_) if claim.starts_with(b"STREAMING-AWS4-") => Signed::InChunks(Chunks {
-                unread: BytesMut::new(),
-                signatures,
-                has_ended: false,
-            }),
-            Err(_) => Signed::Not,
+            Err(_) if claim.starts_with(b"STREAMING-AWS4-") => {
+                PayloadSigning::InChunks(ChunkedBodyDecoder {
+                    unread: BytesMut::new(),
+                    signatures,
+                    has_ended: false,
+                })
+            }
+            Err(_) => PayloadSigning::Not,
         })
     }
 
     /// Whether verification strips the body's chunk signatures and trailer, so that only the chunks' contents are forwarded.
     #[must_use]
     pub fn is_decoded(&self) -> bool {
-        matches!(self.0, Signed::InChunks(_))
+        matches!(self.0, PayloadSigning::InChunks(_))
     }
 
     /// Verifies the next bytes of the streamed body, and returns those that may be forwarded.
@@ -78,11 +80,11 @@ impl Payload {
     /// When a chunk is malformed, or its signature is wrong.
     pub fn push(&mut self, piece: Bytes) -> Result<Bytes, FrontDoorError> {
         match &mut self.0 {
-            Signed::Whole { hash, held, .. } if !piece.is_empty() => {
+            PayloadSigning::Whole { hash, held, .. } if !piece.is_empty() => {
                 hash.update(&piece);
                 Ok(std::mem::replace(held, piece))
             }
-            Signed::InChunks(chunks) => chunks.push(&piece),
+            PayloadSigning::InChunks(chunks) => chunks.push(&piece),
             _ => Ok(piece),
         }
     }
@@ -93,22 +95,22 @@ impl Payload {
     /// When the body is not the one that was signed.
     pub fn finish(self) -> Result<Bytes, FrontDoorError> {
         match self.0 {
-            Signed::Whole {
+            PayloadSigning::Whole {
                 claimed,
                 hash,
                 held,
             } => (hash.finalize()[..] == claimed)
                 .then_some(held)
-                .ok_or_else(refusal::body_hash_mismatch),
-            Signed::InChunks(chunks) if !chunks.has_ended => {
-                Err(refusal::bad_chunks("the last one is missing"))
+                .ok_or_else(errors::body_hash_mismatch),
+            PayloadSigning::InChunks(chunks) if !chunks.has_ended => {
+                Err(errors::bad_chunks("the last one is missing"))
             }
             _ => Ok(Bytes::new()),
         }
     }
 }
 
-impl Chunks {
+impl ChunkedBodyDecoder {
     fn push(&mut self, piece: &[u8]) -> Result<Bytes, FrontDoorError> {
         let mut contents = BytesMut::new();
         if !self.has_ended {
@@ -125,8 +127,7 @@ impl Chunks {
 
     /// The next chunk, once all of it has come: `SIZE;chunk-signature=HEX`, then its bytes, each with CRLF.
     fn next(&mut self) -> Result<Option<Bytes>, FrontDoorError> {
-        let malformed =
-            || refusal::bad_chunks("one has no signature, or no size of at most 16 MiB");
+        let malformed = || errors::bad_chunks("one has no signature, or no size of at most 16 MiB");
         let Some(end) = self
             .unread
             .iter()
@@ -162,7 +163,7 @@ impl Chunks {
                     .ct_eq(signature.as_bytes()),
             )
         {
-            return Err(refusal::mismatch());
+            return Err(errors::mismatch());
         }
         Ok(Some(content))
     }

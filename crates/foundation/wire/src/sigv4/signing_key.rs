@@ -6,24 +6,24 @@ use std::sync::Mutex;
 
 use ring::hmac::{HMAC_SHA256, Key, sign};
 
-use crate::sigv4::presented::Scope;
+use crate::sigv4::claimed_signature::CredentialScope;
 
 /// Derived keys kept at most; a client uses one a day for each service and region.
 const KEYS_MAX: usize = 1024;
 
 /// A secret access key. Never printed.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Secret(String);
+pub struct SecretAccessKey(String);
 
-impl Secret {
+impl SecretAccessKey {
     /// Wraps a secret.
     #[must_use]
-    pub fn new(text: impl Into<String>) -> Secret {
-        Secret(text.into())
+    pub fn new(text: impl Into<String>) -> SecretAccessKey {
+        SecretAccessKey(text.into())
     }
 }
 
-impl fmt::Debug for Secret {
+impl fmt::Debug for SecretAccessKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Secret(…)")
     }
@@ -38,13 +38,13 @@ pub(crate) fn hmac(key: &[u8], message: &[u8]) -> [u8; 32] {
 /// A cache of derived signing keys, by access key id and scope. Each is stored with its secret, so that an id that was reissued
 /// with a new secret misses the cache.
 #[derive(Default)]
-pub(crate) struct SigningKeys {
-    kept: Mutex<HashMap<String, (Secret, [u8; 32])>>,
+pub(crate) struct SigningKeyCache {
+    kept: Mutex<HashMap<String, (SecretAccessKey, [u8; 32])>>,
 }
 
-impl SigningKeys {
+impl SigningKeyCache {
     /// Derives the SigV4 signing key of a credential scope from the secret key, or returns the cached one.
-    pub(crate) fn derive(&self, scope: &Scope, secret: &Secret) -> [u8; 32] {
+    pub(crate) fn derive(&self, scope: &CredentialScope, secret: &SecretAccessKey) -> [u8; 32] {
         let id = format!("{}/{}", scope.access_key, scope.to_text());
         let mut kept = self.kept.lock().expect("no holder of the lock panics");
         if let Some((from, key)) = kept.get(&id)

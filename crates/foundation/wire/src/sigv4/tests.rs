@@ -5,7 +5,10 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use proptest::prelude::*;
 use quorate_base::UnixMillis;
 
-use super::{RequestTime, Scope, Secret, SignedRequest, Verified, Verifier, sign};
+use super::{
+    CredentialScope, RequestTime, SecretAccessKey, SignatureVerifier, SignedRequest,
+    VerifiedSignature, sign,
+};
 use crate::error::FrontDoorError;
 
 const SECRET: &str = "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY";
@@ -33,15 +36,15 @@ const ACCEPTED: [(&str, &str); 10] = [
 ];
 
 #[derive(Clone)]
-struct Owned {
+struct OwnedSignedRequest {
     method: Method,
     target: String,
     headers: HeaderMap,
     body: Vec<u8>,
 }
 
-impl Owned {
-    fn parse(text: &str) -> Owned {
+impl OwnedSignedRequest {
+    fn parse(text: &str) -> OwnedSignedRequest {
         let (head, body) = text.split_once("\n\n").unwrap();
         let mut lines = head.lines();
         let mut start = lines.next().unwrap().splitn(3, ' ');
@@ -54,7 +57,7 @@ impl Owned {
             headers.append(name, HeaderValue::from_str(value).unwrap());
         }
         let body = body.as_bytes().to_vec();
-        Owned {
+        OwnedSignedRequest {
             method,
             target,
             headers,
@@ -62,33 +65,33 @@ impl Owned {
         }
     }
 
-    fn rds() -> Owned {
-        Owned::parse(fixture!("rds-describe").1)
+    fn rds() -> OwnedSignedRequest {
+        OwnedSignedRequest::parse(fixture!("rds-describe").1)
     }
 
-    fn presigned() -> Owned {
-        Owned::parse(fixture!("presigned").1)
+    fn presigned() -> OwnedSignedRequest {
+        OwnedSignedRequest::parse(fixture!("presigned").1)
     }
 
-    fn with(mut self, name: &'static str, value: &str) -> Owned {
+    fn with(mut self, name: &'static str, value: &str) -> OwnedSignedRequest {
         let value = HeaderValue::from_str(value).unwrap();
         self.headers.insert(name, value);
         self
     }
 
-    fn without(mut self, name: &str) -> Owned {
+    fn without(mut self, name: &str) -> OwnedSignedRequest {
         self.headers.remove(name);
         self
     }
 
-    fn authorization(self, from: &str, to: &str) -> Owned {
+    fn authorization(self, from: &str, to: &str) -> OwnedSignedRequest {
         let text = self.headers["authorization"].to_str().unwrap();
         let changed = text.replacen(from, to, 1);
         assert_ne!(text, changed);
         self.with("authorization", &changed)
     }
 
-    fn verify_at(&self, seconds_later: i64) -> Result<Verified, FrontDoorError> {
+    fn verify_at(&self, seconds_later: i64) -> Result<VerifiedSignature, FrontDoorError> {
         let signed = RequestTime::from_basic("20150830T123600Z").unwrap();
         let now = u64::try_from(signed.plus(seconds_later).0).unwrap() * 1000;
         let request = SignedRequest {
@@ -97,8 +100,8 @@ impl Owned {
             headers: &self.headers,
             body: &self.body,
         };
-        Verifier::default().verify(&request, UnixMillis(now), |key| {
-            (key == "AKIDEXAMPLE").then(|| Secret::new(SECRET))
+        SignatureVerifier::default().verify(&request, UnixMillis(now), |key| {
+            (key == "AKIDEXAMPLE").then(|| SecretAccessKey::new(SECRET))
         })
     }
 
@@ -110,12 +113,15 @@ impl Owned {
 
 #[test]
 fn a_signature_may_leave_the_port_out_unless_it_is_presigned() {
-    for (request, is_taken) in [(Owned::rds(), true), (Owned::presigned(), false)] {
+    for (request, is_taken) in [
+        (OwnedSignedRequest::rds(), true),
+        (OwnedSignedRequest::presigned(), false),
+    ] {
         let host = format!("{}:4566", request.headers["host"].to_str().unwrap());
         assert_eq!(request.with("host", &host).verify_at(0).is_ok(), is_taken);
     }
     assert!(
-        Owned::rds()
+        OwnedSignedRequest::rds()
             .with("host", "elsewhere:4566")
             .verify_at(0)
             .is_err()
@@ -125,12 +131,12 @@ fn a_signature_may_leave_the_port_out_unless_it_is_presigned() {
 #[test]
 fn requests_signed_by_botocore_are_taken() {
     for (name, text) in ACCEPTED {
-        let verified = Owned::parse(text).verify_at(60);
+        let verified = OwnedSignedRequest::parse(text).verify_at(60);
         let verified = verified.unwrap_or_else(|refused| panic!("{name}: {refused}"));
         assert_eq!(verified.scope.access_key, "AKIDEXAMPLE", "{name}");
         assert_eq!(verified.scope.region, "us-east-1", "{name}");
     }
-    let verified = Owned::rds().verify_at(0).unwrap();
+    let verified = OwnedSignedRequest::rds().verify_at(0).unwrap();
     assert_eq!(verified.scope.service, "rds");
 }
 
@@ -160,23 +166,23 @@ fn published_vectors_are_taken() {
              us-east-1/service/aws4_request, SignedHeaders=host;x-amz-date, \
              Signature={signature}\n\n"
         );
-        Owned::parse(&text).verify_at(0).unwrap();
+        OwnedSignedRequest::parse(&text).verify_at(0).unwrap();
     }
 }
 
 #[test]
 fn a_request_that_was_changed_on_the_way_does_not_match() {
-    let mut body = Owned::rds();
+    let mut body = OwnedSignedRequest::rds();
     body.body.push(b'x');
-    let mut method = Owned::rds();
+    let mut method = OwnedSignedRequest::rds();
     method.method = Method::PUT;
-    let mut path = Owned::rds();
+    let mut path = OwnedSignedRequest::rds();
     path.target = String::from("/other");
-    let mut query = Owned::rds();
+    let mut query = OwnedSignedRequest::rds();
     query.target = String::from("/?a=b");
-    let mut presigned = Owned::presigned();
+    let mut presigned = OwnedSignedRequest::presigned();
     presigned.target = presigned.target.replace("DescribeDB", "DeleteDB");
-    let mut presigned_body = Owned::presigned();
+    let mut presigned_body = OwnedSignedRequest::presigned();
     presigned_body.body = b"Action=DeleteDBInstance".to_vec();
     for tampered in [
         body,
@@ -185,14 +191,14 @@ fn a_request_that_was_changed_on_the_way_does_not_match() {
         query,
         presigned,
         presigned_body,
-        Owned::rds().with("content-type", "text/plain"),
-        Owned::rds().with("host", "elsewhere"),
-        Owned::rds().with("x-amz-date", "20150830T123601Z"),
-        Owned::rds().authorization("us-east-1", "us-east-2"),
-        Owned::rds().authorization("/rds/", "/sts/"),
-        Owned::rds().authorization("Signature=0", "Signature=1"),
-        Owned::rds().authorization("Signature=", "Signature=ff"),
-        Owned::rds().authorization("content-type;host", "host"),
+        OwnedSignedRequest::rds().with("content-type", "text/plain"),
+        OwnedSignedRequest::rds().with("host", "elsewhere"),
+        OwnedSignedRequest::rds().with("x-amz-date", "20150830T123601Z"),
+        OwnedSignedRequest::rds().authorization("us-east-1", "us-east-2"),
+        OwnedSignedRequest::rds().authorization("/rds/", "/sts/"),
+        OwnedSignedRequest::rds().authorization("Signature=0", "Signature=1"),
+        OwnedSignedRequest::rds().authorization("Signature=", "Signature=ff"),
+        OwnedSignedRequest::rds().authorization("content-type;host", "host"),
     ] {
         assert_eq!(tampered.code(), (403, "SignatureDoesNotMatch"));
     }
@@ -202,31 +208,31 @@ fn a_request_that_was_changed_on_the_way_does_not_match() {
 fn incomplete_signatures_say_what_is_missing() {
     let cases = [
         (
-            Owned::rds().authorization("Credential=", "Cred="),
+            OwnedSignedRequest::rds().authorization("Credential=", "Cred="),
             "Authorization header requires 'Credential' parameter.",
         ),
         (
-            Owned::rds().authorization("Signature=", "Sig="),
+            OwnedSignedRequest::rds().authorization("Signature=", "Sig="),
             "Authorization header requires 'Signature' parameter.",
         ),
         (
-            Owned::rds().without("x-amz-date"),
+            OwnedSignedRequest::rds().without("x-amz-date"),
             "Authorization header requires existence of either a 'X-Amz-Date' or a 'Date' header.",
         ),
         (
-            Owned::rds().authorization("SignedHeaders=", "SignedHeaders"),
+            OwnedSignedRequest::rds().authorization("SignedHeaders=", "SignedHeaders"),
             "missing equal-sign",
         ),
         (
-            Owned::rds().authorization("AWS4-HMAC-SHA256", "Basic"),
+            OwnedSignedRequest::rds().authorization("AWS4-HMAC-SHA256", "Basic"),
             "Unsupported AWS 'algorithm': 'Basic'",
         ),
         (
-            Owned::rds().authorization("/us-east-1", ""),
+            OwnedSignedRequest::rds().authorization("/us-east-1", ""),
             "exactly 5 slash-delimited elements",
         ),
         (
-            Owned::rds().with("x-amz-date", "yesterday"),
+            OwnedSignedRequest::rds().with("x-amz-date", "yesterday"),
             "Date must be in ISO-8601 'basic format'",
         ),
     ];
@@ -236,48 +242,48 @@ fn incomplete_signatures_say_what_is_missing() {
         assert_eq!(refused.status, StatusCode::BAD_REQUEST);
         assert!(refused.message.contains(sentence), "{}", refused.message);
     }
-    let mut twice = Owned::rds();
+    let mut twice = OwnedSignedRequest::rds();
     twice.headers.append(
         "authorization",
         HeaderValue::from_static("AWS4-HMAC-SHA256 a=b"),
     );
     assert_eq!(twice.code(), (400, "IncompleteSignature"));
-    let mut both = Owned::presigned();
+    let mut both = OwnedSignedRequest::presigned();
     both.headers.append(
         "authorization",
         HeaderValue::from_static("AWS4-HMAC-SHA256 a=b"),
     );
     assert_eq!(both.code(), (400, "IncompleteSignature"));
-    let mut long = Owned::presigned();
+    let mut long = OwnedSignedRequest::presigned();
     long.target = long.target.replace("Expires=3600", "Expires=604801");
     assert_eq!(long.code(), (400, "IncompleteSignature"));
 }
 
 #[test]
 fn refusals_carry_the_codes_of_aws() {
-    let unsigned = Owned::rds().without("authorization");
+    let unsigned = OwnedSignedRequest::rds().without("authorization");
     assert_eq!(unsigned.code(), (403, "MissingAuthenticationToken"));
-    let unknown = Owned::rds().authorization("AKIDEXAMPLE", "AKIDUNKNOWN");
+    let unknown = OwnedSignedRequest::rds().authorization("AKIDEXAMPLE", "AKIDUNKNOWN");
     assert_eq!(unknown.code(), (403, "InvalidClientTokenId"));
-    let session = Owned::parse(fixture!("session-token").1);
+    let session = OwnedSignedRequest::parse(fixture!("session-token").1);
     assert!(super::session_token(&session.target, &session.headers).is_some());
-    let no_host = Owned::rds().authorization("host;", "");
+    let no_host = OwnedSignedRequest::rds().authorization("host;", "");
     assert_eq!(no_host.code(), (403, "SignatureDoesNotMatch"));
-    let other_day = Owned::rds().authorization("/20150830/", "/20150831/");
+    let other_day = OwnedSignedRequest::rds().authorization("/20150830/", "/20150831/");
     assert_eq!(other_day.code(), (403, "SignatureDoesNotMatch"));
-    let terminator = Owned::rds().authorization("aws4_request", "aws5_request");
+    let terminator = OwnedSignedRequest::rds().authorization("aws4_request", "aws5_request");
     assert_eq!(terminator.code(), (403, "SignatureDoesNotMatch"));
-    let added = Owned::rds().with("x-amz-target", "DynamoDB_20120810.DeleteTable");
+    let added = OwnedSignedRequest::rds().with("x-amz-target", "DynamoDB_20120810.DeleteTable");
     assert_eq!(added.code(), (403, "AccessDenied"));
-    let mut escape = Owned::rds();
+    let mut escape = OwnedSignedRequest::rds();
     escape.target = String::from("/?a=%4");
     assert_eq!(escape.code(), (404, "MalformedQueryString"));
-    let mut hash = Owned::parse(fixture!("rds-content-hash").1);
+    let mut hash = OwnedSignedRequest::parse(fixture!("rds-content-hash").1);
     hash.body.push(b'x');
     assert_eq!(hash.code(), (400, "XAmzContentSHA256Mismatch"));
     let signed = "content-type;host;x-amz-content-sha256;x-amz-date";
     let claims = |hash| {
-        Owned::rds()
+        OwnedSignedRequest::rds()
             .authorization("content-type;host;x-amz-date", signed)
             .with("x-amz-content-sha256", hash)
     };
@@ -289,22 +295,23 @@ fn refusals_carry_the_codes_of_aws() {
 
 #[test]
 fn a_header_that_describes_the_client_may_be_unsigned() {
-    let described = Owned::rds().with("x-amz-user-agent", "aws-sdk-dotnet-coreclr/3.7.400");
+    let described =
+        OwnedSignedRequest::rds().with("x-amz-user-agent", "aws-sdk-dotnet-coreclr/3.7.400");
     assert!(described.verify_at(0).is_ok());
 }
 
 #[test]
 fn a_skewed_clock_is_reported_with_its_offset() {
-    assert!(Owned::rds().verify_at(300).is_ok());
-    assert!(Owned::rds().verify_at(-300).is_ok());
-    let late = Owned::rds().verify_at(301).unwrap_err();
+    assert!(OwnedSignedRequest::rds().verify_at(300).is_ok());
+    assert!(OwnedSignedRequest::rds().verify_at(-300).is_ok());
+    let late = OwnedSignedRequest::rds().verify_at(301).unwrap_err();
     assert_eq!(late.code, "SignatureDoesNotMatch");
     assert_eq!(
         late.message,
         "Signature expired: 20150830T123600Z is now earlier than 20150830T123601Z \
          (20150830T124101Z - 5 min.)"
     );
-    let early = Owned::rds().verify_at(-301).unwrap_err();
+    let early = OwnedSignedRequest::rds().verify_at(-301).unwrap_err();
     assert_eq!(
         early.message,
         "Signature not yet current: 20150830T123600Z is still later than 20150830T123559Z \
@@ -314,20 +321,20 @@ fn a_skewed_clock_is_reported_with_its_offset() {
 
 #[test]
 fn a_presigned_request_holds_as_long_as_it_says() {
-    assert!(Owned::presigned().verify_at(3600).is_ok());
-    let late = Owned::presigned().verify_at(3601).unwrap_err();
+    assert!(OwnedSignedRequest::presigned().verify_at(3600).is_ok());
+    let late = OwnedSignedRequest::presigned().verify_at(3601).unwrap_err();
     assert_eq!(
         (late.status, late.code),
         (StatusCode::BAD_REQUEST, "RequestExpired")
     );
-    let early = Owned::presigned().verify_at(-301).unwrap_err();
+    let early = OwnedSignedRequest::presigned().verify_at(-301).unwrap_err();
     assert_eq!(early.code, "SignatureDoesNotMatch");
 }
 
 #[test]
 fn a_key_made_again_under_the_same_id_is_not_answered_from_the_kept_keys() {
-    let verifier = Verifier::default();
-    let owned = Owned::rds();
+    let verifier = SignatureVerifier::default();
+    let owned = OwnedSignedRequest::rds();
     let request = SignedRequest {
         method: &owned.method,
         target: &owned.target,
@@ -335,7 +342,8 @@ fn a_key_made_again_under_the_same_id_is_not_answered_from_the_kept_keys() {
         body: &owned.body,
     };
     let now = UnixMillis(1_440_938_160_000);
-    let verify = |secret: &str| verifier.verify(&request, now, |_| Some(Secret::new(secret)));
+    let verify =
+        |secret: &str| verifier.verify(&request, now, |_| Some(SecretAccessKey::new(secret)));
     verify(SECRET).unwrap();
     assert_eq!(verify("another").unwrap_err().code, "SignatureDoesNotMatch");
     verify(SECRET).unwrap();
@@ -343,10 +351,10 @@ fn a_key_made_again_under_the_same_id_is_not_answered_from_the_kept_keys() {
 
 #[test]
 fn a_request_signed_here_is_taken_and_is_what_botocore_makes() {
-    let owned = Owned::rds();
+    let owned = OwnedSignedRequest::rds();
     let expected = owned.headers["authorization"].to_str().unwrap().to_owned();
     let owned = owned.without("authorization");
-    let scope = Scope {
+    let scope = CredentialScope {
         access_key: String::from("AKIDEXAMPLE"),
         day: String::from("20150830"),
         region: String::from("us-east-1"),
@@ -359,27 +367,30 @@ fn a_request_signed_here_is_taken_and_is_what_botocore_makes() {
         body: &owned.body,
     };
     let at = RequestTime::from_basic("20150830T123600Z").unwrap();
-    let made = sign(&request, &scope, at, &Secret::new(SECRET)).unwrap();
+    let made = sign(&request, &scope, at, &SecretAccessKey::new(SECRET)).unwrap();
     assert_eq!(made, expected);
 }
 
 #[test]
 fn a_scope_is_seen_although_the_signature_is_refused() {
     for request in [
-        Owned::parse(fixture!("session-token").1),
-        Owned::presigned(),
-        Owned::rds().without("x-amz-date"),
+        OwnedSignedRequest::parse(fixture!("session-token").1),
+        OwnedSignedRequest::presigned(),
+        OwnedSignedRequest::rds().without("x-amz-date"),
     ] {
-        let scope = Scope::peek(&request.target, &request.headers).unwrap();
+        let scope = CredentialScope::peek(&request.target, &request.headers).unwrap();
         assert_eq!(scope.service, "rds");
     }
-    let unsigned = Owned::rds().without("authorization");
-    assert_eq!(Scope::peek(&unsigned.target, &unsigned.headers), None);
+    let unsigned = OwnedSignedRequest::rds().without("authorization");
+    assert_eq!(
+        CredentialScope::peek(&unsigned.target, &unsigned.headers),
+        None
+    );
 }
 
 #[test]
 fn secrets_are_not_printed() {
-    assert_eq!(format!("{:?}", Secret::new(SECRET)), "Secret(…)");
+    assert_eq!(format!("{:?}", SecretAccessKey::new(SECRET)), "Secret(…)");
 }
 
 proptest! {
@@ -400,7 +411,7 @@ proptest! {
         if let Ok(value) = HeaderValue::from_str(&parameters) {
             headers.append("authorization", value);
         }
-        let owned = Owned { method: Method::POST, target, headers, body };
+        let owned = OwnedSignedRequest { method: Method::POST, target, headers, body };
         prop_assert!(owned.verify_at(0).is_err());
     }
 
@@ -420,7 +431,7 @@ proptest! {
         for (name, value) in names.iter().zip(&values) {
             target += &format!("&X-Amz-{name}={value}");
         }
-        let owned = Owned { method: Method::GET, target, headers: HeaderMap::new(), body: Vec::new() };
+        let owned = OwnedSignedRequest { method: Method::GET, target, headers: HeaderMap::new(), body: Vec::new() };
         prop_assert!(owned.verify_at(0).is_err());
     }
 }

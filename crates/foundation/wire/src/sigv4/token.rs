@@ -7,9 +7,9 @@ use http::{HeaderMap, HeaderValue, Method};
 
 use quorate_base::{RegionName, UnixMillis};
 
-use super::{RequestTime, Secret, SignedRequest, Verifier};
-use crate::access::Need;
-use crate::query::Form;
+use super::{RequestTime, SecretAccessKey, SignatureVerifier, SignedRequest};
+use crate::access::RequiredPermission;
+use crate::query::QueryForm;
 
 /// Maximum validity of a login token, whatever expiry it claims.
 const SECONDS_MAX: i64 = 15 * 60;
@@ -17,7 +17,7 @@ const ACTION: &str = "connect";
 
 /// A service that accepts IAM login tokens.
 #[derive(Debug, Clone, Copy)]
-pub struct Audience {
+pub struct LoginTokenAudience {
     /// The service's name in a SigV4 credential scope.
     pub service: &'static str,
     /// The parameter that names the user.
@@ -25,20 +25,20 @@ pub struct Audience {
 }
 
 /// IAM login tokens for RDS instances and Aurora clusters. A token's URL authority is an endpoint's host and port.
-pub const RDS: Audience = Audience {
+pub const RDS: LoginTokenAudience = LoginTokenAudience {
     service: "rds-db",
     user_parameter: "DBUser",
 };
 /// IAM login tokens for ElastiCache. A token's URL authority is the replication group's identifier.
-pub const ELASTICACHE: Audience = Audience {
+pub const ELASTICACHE: LoginTokenAudience = LoginTokenAudience {
     service: "elasticache",
     user_parameter: "User",
 };
 
 /// The service, user and resource that a login token must match.
-pub struct Expected<'a> {
+pub struct ExpectedLogin<'a> {
     /// The AWS service for which the login token must be issued.
-    pub audience: Audience,
+    pub audience: LoginTokenAudience,
     /// The database user that logs in.
     pub user: &'a str,
     /// The resource's region.
@@ -49,7 +49,7 @@ pub struct Expected<'a> {
 
 /// Why a login token is rejected. Reveals none of its content.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum LoginTokenError {
     /// The text is not a token.
     #[error("The password is not an authentication token.")]
     NoToken,
@@ -71,39 +71,40 @@ pub enum Refusal {
 }
 
 /// The permissions that a login needs, given the account of the token's key.
-pub type LoginNeeds<'a> = &'a dyn Fn(&str) -> Vec<Need>;
+pub type LoginPermissionsFn<'a> = &'a dyn Fn(&str) -> Vec<RequiredPermission>;
 
 /// Checks a token and the permissions of its key. The error is a sentence for the log.
-pub type LoginCheck =
-    std::sync::Arc<dyn Fn(&str, &Expected<'_>, LoginNeeds<'_>) -> Result<(), String> + Send + Sync>;
+pub type LoginCheck = std::sync::Arc<
+    dyn Fn(&str, &ExpectedLogin<'_>, LoginPermissionsFn<'_>) -> Result<(), String> + Send + Sync,
+>;
 
 /// Checks a token. `secret_of` gives the secret of an access key id, none when there is no such key.
 ///
 /// # Errors
 /// Why the token is rejected.
 pub fn check(
-    verifier: &Verifier,
+    verifier: &SignatureVerifier,
     token: &str,
-    expected: &Expected<'_>,
+    expected: &ExpectedLogin<'_>,
     now: UnixMillis,
-    secret_of: impl FnOnce(&str) -> Option<Secret>,
-) -> Result<(), Refusal> {
-    let (authority, query) = token.split_once('?').ok_or(Refusal::NoToken)?;
+    secret_of: impl FnOnce(&str) -> Option<SecretAccessKey>,
+) -> Result<(), LoginTokenError> {
+    let (authority, query) = token.split_once('?').ok_or(LoginTokenError::NoToken)?;
     // Lower-case the host: clients sign it that way, however it was spelled.
     let authority = authority.trim_end_matches('/').to_ascii_lowercase();
-    let form = Form::parse(query.as_bytes()).map_err(|_| Refusal::NoToken)?;
+    let form = QueryForm::parse(query.as_bytes()).map_err(|_| LoginTokenError::NoToken)?;
     let root = form.root();
     if root.text("Action") != Some(ACTION) {
-        return Err(Refusal::NoToken);
+        return Err(LoginTokenError::NoToken);
     }
     if root.text(expected.audience.user_parameter) != Some(expected.user) {
-        return Err(Refusal::User);
+        return Err(LoginTokenError::User);
     }
     let mut known = expected.authorities.iter();
     if !known.any(|known| authority.eq_ignore_ascii_case(known)) {
-        return Err(Refusal::Endpoint);
+        return Err(LoginTokenError::Endpoint);
     }
-    let host = HeaderValue::from_str(&authority).map_err(|_| Refusal::Endpoint)?;
+    let host = HeaderValue::from_str(&authority).map_err(|_| LoginTokenError::Endpoint)?;
     let request = SignedRequest {
         method: &Method::GET,
         target: &format!("/?{query}"),
@@ -113,17 +114,17 @@ pub fn check(
     let verified = verifier
         .verify(&request, now, secret_of)
         .map_err(|error| match error.code {
-            "RequestExpired" => Refusal::Expired,
-            code => Refusal::Signature(code),
+            "RequestExpired" => LoginTokenError::Expired,
+            code => LoginTokenError::Signature(code),
         })?;
     if verified.scope.service != expected.audience.service
         || verified.scope.region != expected.region.as_str()
     {
-        return Err(Refusal::Scope);
+        return Err(LoginTokenError::Scope);
     }
     let seconds = i64::try_from(now.0 / 1_000).unwrap_or(i64::MAX);
     if verified.signed_at < RequestTime::from_unix_seconds(seconds - SECONDS_MAX) {
-        return Err(Refusal::Expired);
+        return Err(LoginTokenError::Expired);
     }
     Ok(())
 }

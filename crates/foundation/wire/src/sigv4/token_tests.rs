@@ -21,19 +21,30 @@ fn janes() -> String {
     token("jane", "us-east-1%2Frds-db", 900, signature)
 }
 
-fn check_at(token: &str, user: &str, endpoint: (&str, u16), after_s: u64) -> Result<(), Refusal> {
-    let expected = Expected {
+fn check_at(
+    token: &str,
+    user: &str,
+    endpoint: (&str, u16),
+    after_s: u64,
+) -> Result<(), LoginTokenError> {
+    let expected = ExpectedLogin {
         audience: RDS,
         user,
         region: &"us-east-1".parse().unwrap(),
         authorities: &["127.0.0.1", endpoint.0].map(|host| format!("{host}:{}", endpoint.1)),
     };
     let now = UnixMillis(MADE_MS + after_s * 1_000);
-    let secret_of = |key: &str| (key == "AKIDEXAMPLE").then(|| Secret::new(SECRET));
-    check(&Verifier::default(), token, &expected, now, secret_of)
+    let secret_of = |key: &str| (key == "AKIDEXAMPLE").then(|| SecretAccessKey::new(SECRET));
+    check(
+        &SignatureVerifier::default(),
+        token,
+        &expected,
+        now,
+        secret_of,
+    )
 }
 
-fn check_janes(token: &str) -> Result<(), Refusal> {
+fn check_janes(token: &str) -> Result<(), LoginTokenError> {
     check_at(token, "jane", (HOST, 5_432), 60)
 }
 
@@ -42,12 +53,12 @@ fn a_token_holds_for_fifteen_minutes() {
     let at = |after_s| check_at(&janes(), "jane", (HOST, 5_432), after_s);
     assert_eq!(at(0), Ok(()));
     assert_eq!(at(900), Ok(()));
-    assert_eq!(at(901), Err(Refusal::Expired));
+    assert_eq!(at(901), Err(LoginTokenError::Expired));
     let week = "92a0feb41360451a4e3ee97ab2618a539203e3bc0ee46b0a82efa3703c83edde";
     let long = token("jane", "us-east-1%2Frds-db", 604_800, week);
     assert_eq!(check_janes(&long), Ok(()));
     let late = check_at(&long, "jane", (HOST, 5_432), 901);
-    assert_eq!(late, Err(Refusal::Expired));
+    assert_eq!(late, Err(LoginTokenError::Expired));
 }
 
 #[test]
@@ -60,7 +71,7 @@ fn the_forms_of_other_sdks_hold_too() {
 fn a_token_is_for_one_user() {
     assert_eq!(
         check_at(&janes(), "Jane", (HOST, 5_432), 0),
-        Err(Refusal::User)
+        Err(LoginTokenError::User)
     );
     let signature = "e1f3cfe4edfe3a13073c5e4664d6091d13ca5060d48a22b105687789254cf98c";
     let odd = token(
@@ -80,11 +91,11 @@ fn a_token_is_for_one_endpoint() {
         ("127.0.0.1", 5_432),
     ] {
         let checked = check_at(&janes(), "jane", endpoint, 0);
-        assert_eq!(checked, Err(Refusal::Endpoint), "{endpoint:?}");
+        assert_eq!(checked, Err(LoginTokenError::Endpoint), "{endpoint:?}");
     }
     // Changing a token's endpoint invalidates its signature.
     let moved = janes().replace(HOST, "127.0.0.1");
-    let mismatch = Refusal::Signature("SignatureDoesNotMatch");
+    let mismatch = LoginTokenError::Signature("SignatureDoesNotMatch");
     assert_eq!(check_janes(&moved), Err(mismatch));
 }
 
@@ -92,15 +103,15 @@ fn a_token_is_for_one_endpoint() {
 fn a_token_of_another_region_or_service_is_refused() {
     let region = "118832c578ccb439772b0cd5fe62d2f7fc8b5d32ff2bcf5eca4e15efe55a75d6";
     let region = token("jane", "eu-west-1%2Frds-db", 900, region);
-    assert_eq!(check_janes(&region), Err(Refusal::Scope));
+    assert_eq!(check_janes(&region), Err(LoginTokenError::Scope));
     let service = "f485376540993eaaa8ef7e80eefd455b58bbdb0e28b9a4cfb6040f794cf9e61a";
     let service = token("jane", "us-east-1%2Frds", 900, service);
-    assert_eq!(check_janes(&service), Err(Refusal::Scope));
+    assert_eq!(check_janes(&service), Err(LoginTokenError::Scope));
 }
 
 #[test]
 fn what_was_changed_is_refused() {
-    let mismatch = Err(Refusal::Signature("SignatureDoesNotMatch"));
+    let mismatch = Err(LoginTokenError::Signature("SignatureDoesNotMatch"));
     for (from, to) in [
         ("Expires=900", "Expires=901"),
         ("030405Z", "030505Z"),
@@ -112,12 +123,12 @@ fn what_was_changed_is_refused() {
         assert_eq!(check_janes(&changed), mismatch, "{from}");
     }
     let other_key = janes().replace("AKIDEXAMPLE", "AKIDDELETED");
-    let unknown = Refusal::Signature("InvalidClientTokenId");
+    let unknown = LoginTokenError::Signature("InvalidClientTokenId");
     assert_eq!(check_janes(&other_key), Err(unknown));
     let twice = janes().replace("DBUser=jane", "DBUser=root&DBUser=jane");
-    assert_eq!(check_janes(&twice), Err(Refusal::NoToken));
+    assert_eq!(check_janes(&twice), Err(LoginTokenError::NoToken));
     let bare = janes().replace("Action=connect", "Action=remove");
-    assert_eq!(check_janes(&bare), Err(Refusal::NoToken));
+    assert_eq!(check_janes(&bare), Err(LoginTokenError::NoToken));
 }
 
 #[test]

@@ -8,10 +8,10 @@ use subtle::ConstantTimeEq;
 
 use crate::error::FrontDoorError;
 use crate::sigv4::canonical::{canonical_path, canonical_request, decode_query, split_target};
-use crate::sigv4::payload::{CONTENT_SHA256, ChunkSignatures, Payload, UNSIGNED_PAYLOAD};
-use crate::sigv4::presented::{ALGORITHM, Presented, Scope};
-use crate::sigv4::refusal::{self, RequestTime, SKEW_SECONDS_MAX};
-use crate::sigv4::signing_key::{Secret, SigningKeys, hmac};
+use crate::sigv4::claimed_signature::{ALGORITHM, ClaimedSignature, CredentialScope};
+use crate::sigv4::errors::{self, RequestTime, SKEW_SECONDS_MAX};
+use crate::sigv4::payload::{CONTENT_SHA256, ChunkSignatures, PayloadVerifier, UNSIGNED_PAYLOAD};
+use crate::sigv4::signing_key::{SecretAccessKey, SigningKeyCache, hmac};
 
 /// A request as it came over the wire.
 #[derive(Debug, Clone, Copy)]
@@ -22,26 +22,26 @@ pub struct SignedRequest<'a> {
     pub target: &'a str,
     /// All headers, `host` among them.
     pub headers: &'a HeaderMap,
-    /// The whole request body. An S3 request's body is verified separately, by a `Payload`.
+    /// The whole request body. An S3 request's body is verified separately, by a `PayloadVerifier`.
     pub body: &'a [u8],
 }
 
 /// A verified signature's access key, scope and time.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Verified {
+pub struct VerifiedSignature {
     /// Access key, region and service of the signature.
-    pub scope: Scope,
+    pub scope: CredentialScope,
     /// When the request was signed.
     pub signed_at: RequestTime,
 }
 
 /// Verifies AWS Signature Version 4 signatures. It caches a bounded number of derived signing keys between requests.
 #[derive(Default)]
-pub struct Verifier {
-    keys: SigningKeys,
+pub struct SignatureVerifier {
+    keys: SigningKeyCache,
 }
 
-impl Verifier {
+impl SignatureVerifier {
     /// Checks the signature of a request. `secret_of` gives the secret of an access key id, none when
     /// there is no such key.
     ///
@@ -54,13 +54,13 @@ impl Verifier {
         &self,
         request: &SignedRequest<'_>,
         now: UnixMillis,
-        secret_of: impl FnOnce(&str) -> Option<Secret>,
-    ) -> Result<Verified, FrontDoorError> {
-        let presented = Presented::read(request.target, request.headers)?;
+        secret_of: impl FnOnce(&str) -> Option<SecretAccessKey>,
+    ) -> Result<VerifiedSignature, FrontDoorError> {
+        let presented = ClaimedSignature::read(request.target, request.headers)?;
         let seconds = i64::try_from(now.0 / 1000).unwrap_or(i64::MAX);
         check_time(&presented, RequestTime(seconds))?;
         check_unsigned_headers(&presented, request.headers)?;
-        let secret = secret_of(&presented.scope.access_key).ok_or_else(refusal::unknown_key)?;
+        let secret = secret_of(&presented.scope.access_key).ok_or_else(errors::unknown_key)?;
         let body_hash =
             claimed_hash(request, &presented.scope).map_or_else(|| check_body_hash(request), Ok)?;
 
@@ -76,9 +76,9 @@ impl Verifier {
         let other_form =
             || without_port(request.headers).filter(|_| presented.presigned_seconds.is_none());
         if !is_signed(request.headers)? && !other_form().as_ref().map_or(Ok(false), is_signed)? {
-            return Err(refusal::mismatch());
+            return Err(errors::mismatch());
         }
-        Ok(Verified {
+        Ok(VerifiedSignature {
             scope: presented.scope,
             signed_at: presented.signed_at,
         })
@@ -87,15 +87,15 @@ impl Verifier {
     /// The check of the body of a request to S3. Without a secret, the signatures of chunks are not checked.
     ///
     /// # Errors
-    /// As [`Presented::read`].
+    /// As [`ClaimedSignature::read`].
     pub fn payload(
         &self,
         target: &str,
         headers: &HeaderMap,
-        secret: Option<&Secret>,
-    ) -> Result<Payload, FrontDoorError> {
+        secret: Option<&SecretAccessKey>,
+    ) -> Result<PayloadVerifier, FrontDoorError> {
         let signatures = |secret| {
-            let presented = Presented::read(target, headers)?;
+            let presented = ClaimedSignature::read(target, headers)?;
             Ok::<_, FrontDoorError>(ChunkSignatures {
                 key: self.keys.derive(&presented.scope, secret),
                 prefix: format!(
@@ -106,16 +106,19 @@ impl Verifier {
                 previous: presented.signature,
             })
         };
-        Ok(Payload::of(headers, secret.map(signatures).transpose()?))
+        Ok(PayloadVerifier::of(
+            headers,
+            secret.map(signatures).transpose()?,
+        ))
     }
 
     /// The signature that a request ought to have.
     fn compute(
         &self,
         request: &SignedRequest<'_>,
-        presented: &Presented,
+        presented: &ClaimedSignature,
         body_hash: &str,
-        secret: &Secret,
+        secret: &SecretAccessKey,
     ) -> Result<String, FrontDoorError> {
         let (path, query) = split_target(request.target);
         let path = if presented.scope.is_object_storage() {
@@ -149,14 +152,14 @@ impl Verifier {
 /// `MalformedQueryString` when the target's query cannot be decoded.
 pub fn sign(
     request: &SignedRequest<'_>,
-    scope: &Scope,
+    scope: &CredentialScope,
     signed_at: RequestTime,
-    secret: &Secret,
+    secret: &SecretAccessKey,
 ) -> Result<String, FrontDoorError> {
     let mut names: Vec<String> = request.headers.keys().map(ToString::to_string).collect();
     names.sort();
     let signed_headers = names.join(";");
-    let presented = Presented {
+    let presented = ClaimedSignature {
         scope: scope.clone(),
         signed_at,
         signed_headers: names,
@@ -165,7 +168,8 @@ pub fn sign(
     };
     let body_hash =
         claimed_hash(request, scope).unwrap_or_else(|| hex::encode(digest(&SHA256, request.body)));
-    let signature = Verifier::default().compute(request, &presented, &body_hash, secret)?;
+    let signature =
+        SignatureVerifier::default().compute(request, &presented, &body_hash, secret)?;
     Ok(format!(
         "{ALGORITHM} Credential={}/{}, SignedHeaders={signed_headers}, Signature={signature}",
         scope.access_key,
@@ -174,7 +178,7 @@ pub fn sign(
 }
 
 /// For an S3 request, the `x-amz-content-sha256` value that its signature covers instead of the body's hash.
-fn claimed_hash(request: &SignedRequest<'_>, scope: &Scope) -> Option<String> {
+fn claimed_hash(request: &SignedRequest<'_>, scope: &CredentialScope) -> Option<String> {
     scope.is_object_storage().then(|| {
         let claimed = request
             .headers
@@ -194,14 +198,14 @@ fn without_port(headers: &HeaderMap) -> Option<HeaderMap> {
     Some(headers)
 }
 
-fn check_time(presented: &Presented, now: RequestTime) -> Result<(), FrontDoorError> {
+fn check_time(presented: &ClaimedSignature, now: RequestTime) -> Result<(), FrontDoorError> {
     let signed = presented.signed_at;
     if signed > now.plus(SKEW_SECONDS_MAX) {
-        return Err(refusal::not_yet_current(signed, now));
+        return Err(errors::not_yet_current(signed, now));
     }
     match presented.presigned_seconds {
-        Some(seconds) if now > signed.plus(seconds) => Err(refusal::presigned_expired()),
-        None if signed < now.plus(-SKEW_SECONDS_MAX) => Err(refusal::expired(signed, now)),
+        Some(seconds) if now > signed.plus(seconds) => Err(errors::presigned_expired()),
+        None if signed < now.plus(-SKEW_SECONDS_MAX) => Err(errors::expired(signed, now)),
         _ => Ok(()),
     }
 }
@@ -212,7 +216,7 @@ const UNSIGNED_TAKEN: [&str; 1] = ["x-amz-user-agent"];
 
 /// Rejects `x-amz-*` headers that the signature does not cover. `x-amz-target` alone selects the operation.
 fn check_unsigned_headers(
-    presented: &Presented,
+    presented: &ClaimedSignature,
     headers: &HeaderMap,
 ) -> Result<(), FrontDoorError> {
     let unsigned = headers.keys().map(http::HeaderName::as_str).find(|name| {
@@ -220,7 +224,7 @@ fn check_unsigned_headers(
             && !UNSIGNED_TAKEN.contains(name)
             && !presented.signed_headers.iter().any(|signed| signed == name)
     });
-    unsigned.map_or(Ok(()), |name| Err(refusal::header_not_signed(name)))
+    unsigned.map_or(Ok(()), |name| Err(errors::header_not_signed(name)))
 }
 
 /// The hash of the received body. If the client's `x-amz-content-sha256` is a hash, it must match. `UNSIGNED-PAYLOAD` is only for
@@ -232,11 +236,11 @@ fn check_body_hash(request: &SignedRequest<'_>) -> Result<String, FrontDoorError
     };
     let claimed = claimed.as_bytes().trim_ascii();
     if claimed.starts_with(b"STREAMING-") {
-        return Err(refusal::streaming_payload());
+        return Err(errors::streaming_payload());
     }
     let is_hash = claimed.len() == 64 && claimed.iter().all(u8::is_ascii_hexdigit);
     if is_hash && !claimed.eq_ignore_ascii_case(computed.as_bytes()) {
-        return Err(refusal::body_hash_mismatch());
+        return Err(errors::body_hash_mismatch());
     }
     Ok(computed)
 }

@@ -5,14 +5,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_oracle::WriteId;
-use quorate_oracle::ledger::{Attempt, History, Outcome};
-use quorate_oracle::linearizability::{Action, Answer, Operation};
+use quorate_oracle::durability::{WriteAttempt, WriteHistory, WriteOutcome};
+use quorate_oracle::linearizability::{RegisterOperation, RegisterRequest, RegisterResponse};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::dynamodb::DynamoDbDrill;
-use crate::dynamodb::table::{DrillTable, Freshness, Reply};
+use crate::dynamodb::table::{CallOutcome, DrillTable, ReadConsistency};
 
 /// The number of keys that all clients share. It is small, to provoke contention.
 const KEYS: u64 = 4;
@@ -32,45 +32,45 @@ pub(crate) struct EventualRead {
 /// The operation history of all clients of a DynamoDB drill.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DynamoDbHistory {
-    pub(crate) operations: Vec<Operation>,
+    pub(crate) operations: Vec<RegisterOperation>,
     pub(crate) eventual: Vec<EventualRead>,
-    pub(crate) ledger: History,
+    pub(crate) ledger: WriteHistory,
     /// The number of occurrences of each error.
     pub(crate) errors: BTreeMap<String, u64>,
 }
 
 /// The drill's running clients.
-pub(crate) struct Clients {
+pub(crate) struct TableClients {
     begun: Instant,
     history: Arc<Mutex<DynamoDbHistory>>,
     stop: watch::Sender<bool>,
     tasks: JoinSet<()>,
 }
 
-impl Clients {
-    pub(crate) fn start(table: &Arc<dyn DrillTable>, drill: &DynamoDbDrill) -> Clients {
+impl TableClients {
+    pub(crate) fn start(table: &Arc<dyn DrillTable>, drill: &DynamoDbDrill) -> TableClients {
         let stop = watch::Sender::new(false);
         let history = Arc::new(Mutex::new(DynamoDbHistory::default()));
         let begun = Instant::now();
         let mut tasks = JoinSet::new();
         for client in 0..drill.clients.clamp(1, 256) {
-            let client = Client {
+            let client = TableClient {
                 client,
                 table: table.clone(),
                 history: history.clone(),
                 begun,
-                draws: Draws(drill.seed ^ (u64::from(client) << 32)),
+                draws: SeededRng(drill.seed ^ (u64::from(client) << 32)),
                 written: 0,
                 seen: BTreeMap::new(),
                 strong: if drill.broken_reads {
-                    Freshness::Eventual
+                    ReadConsistency::Eventual
                 } else {
-                    Freshness::Strong
+                    ReadConsistency::Strong
                 },
             };
             tasks.spawn(client.run(stop.subscribe()));
         }
-        Clients {
+        TableClients {
             begun,
             history,
             stop,
@@ -100,9 +100,9 @@ fn micros(begun: Instant) -> u64 {
 }
 
 /// A seeded random number generator: SplitMix64 (Steele, Lea and Flood, 2014).
-struct Draws(u64);
+struct SeededRng(u64);
 
-impl Draws {
+impl SeededRng {
     fn below(&mut self, bound: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut z = self.0;
@@ -112,31 +112,31 @@ impl Draws {
     }
 }
 
-struct Client {
+struct TableClient {
     client: u32,
     table: Arc<dyn DrillTable>,
     history: Arc<Mutex<DynamoDbHistory>>,
     begun: Instant,
-    draws: Draws,
+    draws: SeededRng,
     /// The number of writes that this client has attempted.
     written: u64,
     /// The value that this client last saw for each DynamoDB key.
     seen: BTreeMap<String, Option<u64>>,
-    strong: Freshness,
+    strong: ReadConsistency,
 }
 
-impl Client {
+impl TableClient {
     async fn run(mut self, stop: watch::Receiver<bool>) {
         while !*stop.borrow() {
             let key = format!("key-{}", self.draws.below(KEYS));
             match self.draws.below(10) {
-                0..2 => self.operate(key, Action::Put(0)).await,
+                0..2 => self.operate(key, RegisterRequest::Put(0)).await,
                 2..4 => {
                     let expected = self.seen.get(&key).copied().flatten();
-                    let swap = Action::CompareAndSet { expected, value: 0 };
+                    let swap = RegisterRequest::CompareAndSet { expected, value: 0 };
                     self.operate(key, swap).await;
                 }
-                4..7 => self.operate(key, Action::Read).await,
+                4..7 => self.operate(key, RegisterRequest::Read).await,
                 7 => self.read_eventually(key).await,
                 _ => self.append().await,
             }
@@ -159,30 +159,36 @@ impl Client {
 
     /// Runs and records an operation for the linearizability check. It chooses the value, so that each value is written only
     /// once.
-    async fn operate(&mut self, key: String, action: Action) {
+    async fn operate(&mut self, key: String, action: RegisterRequest) {
         let value = self.next().0;
         let start_us = micros(self.begun);
         let table = self.table.clone();
         let client = self.client;
         let (action, reply) = match action {
-            Action::Put(_) => (Action::Put(value), table.put(client, &key, value).await),
-            Action::CompareAndSet { expected, .. } => (
-                Action::CompareAndSet { expected, value },
+            RegisterRequest::Put(_) => (
+                RegisterRequest::Put(value),
+                table.put(client, &key, value).await,
+            ),
+            RegisterRequest::CompareAndSet { expected, .. } => (
+                RegisterRequest::CompareAndSet { expected, value },
                 table.compare_and_set(client, &key, expected, value).await,
             ),
-            Action::Read => (Action::Read, table.read(client, &key, self.strong).await),
+            RegisterRequest::Read => (
+                RegisterRequest::Read,
+                table.read(client, &key, self.strong).await,
+            ),
         };
         let end_us = micros(self.begun);
         let (answer, error) = match reply {
-            Reply::Done => (Answer::Done, None),
-            Reply::Found(found) => {
+            CallOutcome::Done => (RegisterResponse::Done, None),
+            CallOutcome::Found(found) => {
                 self.seen.insert(key.clone(), found);
-                (Answer::Found(found), None)
+                (RegisterResponse::Found(found), None)
             }
-            Reply::Failed(e) => (Answer::Failed, Some(e)),
-            Reply::Unknown(e) => (Answer::Unknown, Some(e)),
+            CallOutcome::Failed(e) => (RegisterResponse::Failed, Some(e)),
+            CallOutcome::Unknown(e) => (RegisterResponse::Unknown, Some(e)),
         };
-        let operation = Operation {
+        let operation = RegisterOperation {
             key,
             client,
             start_us,
@@ -197,13 +203,13 @@ impl Client {
         let start_us = micros(self.begun);
         let reply = self
             .table
-            .read(self.client, &key, Freshness::Eventual)
+            .read(self.client, &key, ReadConsistency::Eventual)
             .await;
         let end_us = micros(self.begun);
         let found = match reply {
-            Reply::Found(found) => Ok(found),
-            Reply::Done => Err(String::from("a read was answered as a write")),
-            Reply::Failed(e) | Reply::Unknown(e) => Err(e),
+            CallOutcome::Found(found) => Ok(found),
+            CallOutcome::Done => Err(String::from("a read was answered as a write")),
+            CallOutcome::Failed(e) | CallOutcome::Unknown(e) => Err(e),
         };
         let error = found.as_ref().err().map(|e| format!("eventual read: {e}"));
         let read = EventualRead {
@@ -221,13 +227,13 @@ impl Client {
         let reply = self.table.append(self.client, id).await;
         let end_us = micros(self.begun);
         let (outcome, error) = match reply {
-            Reply::Done => (Outcome::Acknowledged, None),
+            CallOutcome::Done => (WriteOutcome::Acknowledged, None),
             // Nobody else writes this key, so the condition failed on a retry of this same write. Its outcome is unknown.
-            Reply::Found(_) => (Outcome::Unknown, Some(String::from("appended twice"))),
-            Reply::Failed(e) => (Outcome::Failed, Some(e)),
-            Reply::Unknown(e) => (Outcome::Unknown, Some(e)),
+            CallOutcome::Found(_) => (WriteOutcome::Unknown, Some(String::from("appended twice"))),
+            CallOutcome::Failed(e) => (WriteOutcome::Failed, Some(e)),
+            CallOutcome::Unknown(e) => (WriteOutcome::Unknown, Some(e)),
         };
-        let attempt = Attempt {
+        let attempt = WriteAttempt {
             id,
             start_us,
             end_us,

@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 
 use quorate_oracle::WriteId;
-use quorate_oracle::gaps::longest_gap;
-use quorate_oracle::ledger::{Attempt, History, LedgerVerdict, Outcome, check_ledger};
-use quorate_oracle::linearizability::{
-    Action, Answer, LinearizabilityVerdict, Operation, check_linearizability,
+use quorate_oracle::durability::{
+    DurabilityVerdict, WriteAttempt, WriteHistory, WriteOutcome, check_ledger,
 };
+use quorate_oracle::linearizability::{
+    LinearizabilityVerdict, RegisterOperation, RegisterRequest, RegisterResponse,
+    check_linearizability,
+};
+use quorate_oracle::write_outages::longest_gap;
 use serde::{Deserialize, Serialize};
 
 use crate::dynamodb::DynamoDbDrill;
@@ -68,7 +71,7 @@ pub struct DynamoDbVerdict {
     /// The detailed result of the linearizability check.
     pub order: LinearizabilityVerdict,
     /// The detailed result of the check for lost and duplicated writes.
-    pub ledger: LedgerVerdict,
+    pub ledger: DurabilityVerdict,
 }
 
 impl DynamoDbVerdict {
@@ -82,12 +85,14 @@ impl DynamoDbVerdict {
         let order = check_linearizability(&history.operations);
         let ledger = check_ledger(&history.ledger, rows);
         let writes = writes(history);
-        let gap = |history: &History| {
+        let gap = |history: &WriteHistory| {
             let to = fault_times.end_us.max(fault_times.begun_us);
             longest_gap(history, fault_times.begun_us, to).length_us() / 1_000
         };
-        let first =
-            quorate_oracle::gaps::first_acknowledged_after(&writes, fault_times.injected_us);
+        let first = quorate_oracle::write_outages::first_acknowledged_after(
+            &writes,
+            fault_times.injected_us,
+        );
         let ends = |outcome| {
             writes
                 .attempts
@@ -99,7 +104,7 @@ impl DynamoDbVerdict {
             .filter(|(_, _, answered)| !answered)
             .count() as u64;
         let eventual_errors = history.eventual.iter().filter(|r| r.found.is_err()).count() as u64;
-        let acknowledged = ends(Outcome::Acknowledged);
+        let acknowledged = ends(WriteOutcome::Acknowledged);
         DynamoDbVerdict {
             fault: drill.fault,
             clients: drill.clients,
@@ -112,8 +117,8 @@ impl DynamoDbVerdict {
             acknowledged,
             lost: ledger.lost,
             repeated: ledger.repeated,
-            unknown: ends(Outcome::Unknown),
-            failed: ends(Outcome::Failed) + failed_reads,
+            unknown: ends(WriteOutcome::Unknown),
+            failed: ends(WriteOutcome::Failed) + failed_reads,
             linearizable: order.is_kept(),
             longest_without_write_ms: gap(&writes),
             longest_without_strong_read_ms: gap(&as_history(of_reads(history))),
@@ -142,22 +147,22 @@ impl DynamoDbVerdict {
 }
 
 /// Converts the drill's writes, both updates of shared keys and appended items, into a history of write attempts.
-fn writes(history: &DynamoDbHistory) -> History {
+fn writes(history: &DynamoDbHistory) -> WriteHistory {
     let on_keys = history.operations.iter().filter_map(|operation| {
         let outcome = match (operation.action, operation.answer) {
-            (Action::Read, _) | (_, Answer::Found(_)) => return None,
-            (_, Answer::Done) => Outcome::Acknowledged,
-            (_, Answer::Failed) => Outcome::Failed,
-            (_, Answer::Unknown) => Outcome::Unknown,
+            (RegisterRequest::Read, _) | (_, RegisterResponse::Found(_)) => return None,
+            (_, RegisterResponse::Done) => WriteOutcome::Acknowledged,
+            (_, RegisterResponse::Failed) => WriteOutcome::Failed,
+            (_, RegisterResponse::Unknown) => WriteOutcome::Unknown,
         };
-        Some(Attempt {
+        Some(WriteAttempt {
             id: WriteId::default(),
             start_us: operation.start_us,
             end_us: operation.end_us,
             outcome,
         })
     });
-    History {
+    WriteHistory {
         attempts: on_keys
             .chain(history.ledger.attempts.iter().copied())
             .collect(),
@@ -169,36 +174,42 @@ fn of_reads(history: &DynamoDbHistory) -> impl Iterator<Item = (u64, u64, bool)>
     let reads = history
         .operations
         .iter()
-        .filter(|o| o.action == Action::Read);
-    reads.map(|o| (o.start_us, o.end_us, matches!(o.answer, Answer::Found(_))))
+        .filter(|o| o.action == RegisterRequest::Read);
+    reads.map(|o| {
+        (
+            o.start_us,
+            o.end_us,
+            matches!(o.answer, RegisterResponse::Found(_)),
+        )
+    })
 }
 
-fn as_history(reads: impl Iterator<Item = (u64, u64, bool)>) -> History {
-    let attempt = |(start_us, end_us, answered)| Attempt {
+fn as_history(reads: impl Iterator<Item = (u64, u64, bool)>) -> WriteHistory {
+    let attempt = |(start_us, end_us, answered)| WriteAttempt {
         id: WriteId::default(),
         start_us,
         end_us,
         outcome: if answered {
-            Outcome::Acknowledged
+            WriteOutcome::Acknowledged
         } else {
-            Outcome::Failed
+            WriteOutcome::Failed
         },
     };
-    History {
+    WriteHistory {
         attempts: reads.map(attempt).collect(),
     }
 }
 
 /// Counts stale reads: those whose value an acknowledged write had replaced before the read began.
-fn stale(operations: &[Operation], reads: &[EventualRead]) -> u64 {
+fn stale(operations: &[RegisterOperation], reads: &[EventualRead]) -> u64 {
     let mut ends: HashMap<u64, u64> = HashMap::new();
     let mut acknowledged: HashMap<&str, Vec<(u64, u64)>> = HashMap::new();
     for operation in operations {
         let value = match operation.action {
-            Action::Put(value) | Action::CompareAndSet { value, .. } => value,
-            Action::Read => continue,
+            RegisterRequest::Put(value) | RegisterRequest::CompareAndSet { value, .. } => value,
+            RegisterRequest::Read => continue,
         };
-        if operation.answer == Answer::Done {
+        if operation.answer == RegisterResponse::Done {
             ends.insert(value, operation.end_us);
             let of_key = acknowledged.entry(&operation.key).or_default();
             of_key.push((operation.start_us, operation.end_us));

@@ -3,11 +3,11 @@
 use quorate_base::ZoneName;
 use quorate_oracle::WriteId;
 
-use crate::region::Boxed;
+use crate::region::BoxedFuture;
 
 /// How fresh a read is to be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Freshness {
+pub enum ReadConsistency {
     /// A strongly consistent read (`ConsistentRead`).
     Strong,
     /// An eventually consistent read.
@@ -16,7 +16,7 @@ pub enum Freshness {
 
 /// The outcome of an API call.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Reply {
+pub enum CallOutcome {
     /// The write succeeded.
     Done,
     /// The current value: the answer to a read, or to a conditional write whose condition does not hold.
@@ -30,13 +30,13 @@ pub enum Reply {
 /// A DynamoDB table created for one drill: items under a string key, with one number each.
 pub trait DrillTable: Send + Sync {
     /// Makes the table and waits until it is active.
-    fn create(&self) -> Boxed<'_, anyhow::Result<()>>;
+    fn create(&self) -> BoxedFuture<'_, anyhow::Result<()>>;
 
     /// The zone of the node that currently leads the table's first partition.
-    fn leader_zone(&self) -> Boxed<'_, anyhow::Result<ZoneName>>;
+    fn leader_zone(&self) -> BoxedFuture<'_, anyhow::Result<ZoneName>>;
 
     /// Writes the value under the key, whatever is there. `client` names the connection.
-    fn put<'a>(&'a self, client: u32, key: &'a str, value: u64) -> Boxed<'a, Reply>;
+    fn put<'a>(&'a self, client: u32, key: &'a str, value: u64) -> BoxedFuture<'a, CallOutcome>;
 
     /// Writes the value only if the key currently has the value `expected`; none means that the item must not exist.
     fn compare_and_set<'a>(
@@ -45,17 +45,22 @@ pub trait DrillTable: Send + Sync {
         key: &'a str,
         expected: Option<u64>,
         value: u64,
-    ) -> Boxed<'a, Reply>;
+    ) -> BoxedFuture<'a, CallOutcome>;
 
     /// Reads the value under the key.
-    fn read<'a>(&'a self, client: u32, key: &'a str, freshness: Freshness) -> Boxed<'a, Reply>;
+    fn read<'a>(
+        &'a self,
+        client: u32,
+        key: &'a str,
+        freshness: ReadConsistency,
+    ) -> BoxedFuture<'a, CallOutcome>;
 
     /// Inserts an item under a new, unique key, for the later check for lost writes.
-    fn append(&self, client: u32, id: WriteId) -> Boxed<'_, Reply>;
+    fn append(&self, client: u32, id: WriteId) -> BoxedFuture<'_, CallOutcome>;
 
     /// The ids of all appended items, from a strongly consistent scan.
-    fn ledger(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>>;
+    fn ledger(&self) -> BoxedFuture<'_, anyhow::Result<Vec<WriteId>>>;
 
     /// Removes the table.
-    fn remove(&self) -> Boxed<'_, anyhow::Result<()>>;
+    fn remove(&self) -> BoxedFuture<'_, anyhow::Result<()>>;
 }

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use quorate_base::ZoneName;
 
 use super::*;
-use crate::region::Boxed;
+use crate::region::BoxedFuture;
 
 /// A mock table with injected bugs: eventual reads miss each key's last `lag` writes, and every `drops`th append is lost.
 #[derive(Default)]
@@ -17,23 +17,23 @@ struct MemoryTable {
     drops: Option<u64>,
 }
 
-fn ready<'a, T: Send + 'a>(value: T) -> Boxed<'a, T> {
+fn ready<'a, T: Send + 'a>(value: T) -> BoxedFuture<'a, T> {
     Box::pin(std::future::ready(value))
 }
 
 impl DrillTable for MemoryTable {
-    fn create(&self) -> Boxed<'_, anyhow::Result<()>> {
+    fn create(&self) -> BoxedFuture<'_, anyhow::Result<()>> {
         ready(Ok(()))
     }
 
-    fn leader_zone(&self) -> Boxed<'_, anyhow::Result<ZoneName>> {
+    fn leader_zone(&self) -> BoxedFuture<'_, anyhow::Result<ZoneName>> {
         ready(Ok("us-east-1a".parse().unwrap()))
     }
 
-    fn put<'a>(&'a self, _client: u32, key: &'a str, value: u64) -> Boxed<'a, Reply> {
+    fn put<'a>(&'a self, _client: u32, key: &'a str, value: u64) -> BoxedFuture<'a, CallOutcome> {
         let mut keys = self.keys.lock().unwrap();
         keys.entry(key.to_owned()).or_default().push(value);
-        ready(Reply::Done)
+        ready(CallOutcome::Done)
     }
 
     fn compare_and_set<'a>(
@@ -42,44 +42,49 @@ impl DrillTable for MemoryTable {
         key: &'a str,
         expected: Option<u64>,
         value: u64,
-    ) -> Boxed<'a, Reply> {
+    ) -> BoxedFuture<'a, CallOutcome> {
         let mut keys = self.keys.lock().unwrap();
         let values = keys.entry(key.to_owned()).or_default();
         let there = values.last().copied();
         if there == expected {
             values.push(value);
-            return ready(Reply::Done);
+            return ready(CallOutcome::Done);
         }
-        ready(Reply::Found(there))
+        ready(CallOutcome::Found(there))
     }
 
-    fn read<'a>(&'a self, _client: u32, key: &'a str, freshness: Freshness) -> Boxed<'a, Reply> {
+    fn read<'a>(
+        &'a self,
+        _client: u32,
+        key: &'a str,
+        freshness: ReadConsistency,
+    ) -> BoxedFuture<'a, CallOutcome> {
         let keys = self.keys.lock().unwrap();
         let values = keys.get(key).map_or(&[][..], Vec::as_slice);
-        let lag = if freshness == Freshness::Eventual {
+        let lag = if freshness == ReadConsistency::Eventual {
             self.lag
         } else {
             0
         };
         let at = values.len().checked_sub(1 + lag);
-        ready(Reply::Found(at.map(|at| values[at])))
+        ready(CallOutcome::Found(at.map(|at| values[at])))
     }
 
-    fn append(&self, _client: u32, id: WriteId) -> Boxed<'_, Reply> {
+    fn append(&self, _client: u32, id: WriteId) -> BoxedFuture<'_, CallOutcome> {
         let lost = self
             .drops
             .is_some_and(|every| id.number().is_multiple_of(every));
         if !lost {
             self.rows.lock().unwrap().push(id);
         }
-        ready(Reply::Done)
+        ready(CallOutcome::Done)
     }
 
-    fn ledger(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
+    fn ledger(&self) -> BoxedFuture<'_, anyhow::Result<Vec<WriteId>>> {
         ready(Ok(self.rows.lock().unwrap().clone()))
     }
 
-    fn remove(&self) -> Boxed<'_, anyhow::Result<()>> {
+    fn remove(&self) -> BoxedFuture<'_, anyhow::Result<()>> {
         ready(Ok(()))
     }
 }
@@ -92,11 +97,16 @@ impl FaultTarget for NoFaults {
         _: Fault,
         _: &'a ZoneName,
         _: &'a str,
-    ) -> Boxed<'a, anyhow::Result<()>> {
+    ) -> BoxedFuture<'a, anyhow::Result<()>> {
         ready(Ok(()))
     }
 
-    fn heal<'a>(&'a self, _: Fault, _: &'a ZoneName, _: &'a str) -> Boxed<'a, anyhow::Result<()>> {
+    fn heal<'a>(
+        &'a self,
+        _: Fault,
+        _: &'a ZoneName,
+        _: &'a str,
+    ) -> BoxedFuture<'a, anyhow::Result<()>> {
         ready(Ok(()))
     }
 }

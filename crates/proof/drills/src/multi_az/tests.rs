@@ -5,14 +5,14 @@ use std::sync::Mutex;
 use quorate_oracle::WriteId;
 
 use super::*;
-use crate::region::{Boxed, DrillEvent};
+use crate::region::{BoxedFuture, DrillEvent};
 use crate::target::DatabaseTarget;
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT};
-use crate::workload::{Session, WriteEnd};
+use crate::workload::{WriteResult, WriteSession};
 
 /// A mock region whose primary fails over from zone a to zone b.
 #[derive(Default)]
-struct Fake {
+struct MockFailoverRegion {
     rows: Mutex<Vec<WriteId>>,
     /// When the fault was injected into the mock region. For a while after that, writes end with an unknown outcome.
     fault_at: Mutex<Option<Instant>>,
@@ -26,50 +26,50 @@ struct Fake {
 const DOWN_FOR: Duration = Duration::from_millis(1_500);
 
 #[derive(Clone)]
-struct Shared(Arc<Fake>);
+struct MockRegionHandle(Arc<MockFailoverRegion>);
 
-impl Fake {
+impl MockFailoverRegion {
     fn is_down(&self) -> bool {
         let fault_at = *self.fault_at.lock().unwrap();
         fault_at.is_some_and(|at| self.stays_down || at.elapsed() < DOWN_FOR)
     }
 }
 
-struct FakeSession(Arc<Fake>);
+struct FakeSession(Arc<MockFailoverRegion>);
 
-impl Session for FakeSession {
-    fn write(&mut self, id: WriteId) -> Boxed<'_, WriteEnd> {
+impl WriteSession for FakeSession {
+    fn write(&mut self, id: WriteId) -> BoxedFuture<'_, WriteResult> {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(2)).await;
             if self.0.is_down() {
-                return WriteEnd::unknown(String::from("cut"));
+                return WriteResult::unknown(String::from("cut"));
             }
             self.0.rows.lock().unwrap().push(id);
-            WriteEnd::acknowledged()
+            WriteResult::acknowledged()
         })
     }
 }
 
-impl Ledger for Shared {
-    fn connect(&self) -> Boxed<'_, anyhow::Result<Box<dyn Session>>> {
+impl WriteLedger for MockRegionHandle {
+    fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
         let session = FakeSession(self.0.clone());
         Box::pin(async move {
             anyhow::ensure!(!session.0.is_down(), "nobody there");
-            Ok(Box::new(session) as Box<dyn Session>)
+            Ok(Box::new(session) as Box<dyn WriteSession>)
         })
     }
 
-    fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
+    fn read_back(&self) -> BoxedFuture<'_, anyhow::Result<Vec<WriteId>>> {
         Box::pin(std::future::ready(Ok(self.0.rows.lock().unwrap().clone())))
     }
 }
 
-impl DrillRegion for Fake {
-    fn instance(&self) -> Boxed<'_, anyhow::Result<DrillInstance>> {
+impl DrillRegion for MockFailoverRegion {
+    fn instance(&self) -> BoxedFuture<'_, anyhow::Result<DrillInstance>> {
         Box::pin(std::future::ready(Ok(instance())))
     }
 
-    fn state<'a>(&'a self, _: &'a str) -> Boxed<'a, anyhow::Result<InstanceState>> {
+    fn state<'a>(&'a self, _: &'a str) -> BoxedFuture<'a, anyhow::Result<InstanceState>> {
         let faulted = self.fault_at.lock().unwrap().is_some();
         let (primary, standby) = if faulted { ("b", "a") } else { ("a", "b") };
         let zone = |letter: &str| format!("us-east-1{letter}").parse().ok();
@@ -88,7 +88,7 @@ impl DrillRegion for Fake {
         &'a self,
         _: &'a str,
         since: UnixMillis,
-    ) -> Boxed<'a, anyhow::Result<Vec<DrillEvent>>> {
+    ) -> BoxedFuture<'a, anyhow::Result<Vec<DrillEvent>>> {
         let message = String::from("Multi-AZ instance failover completed");
         let event = DrillEvent {
             at: UnixMillis(since.0 + 4_000),
@@ -97,18 +97,18 @@ impl DrillRegion for Fake {
         Box::pin(std::future::ready(Ok(vec![event])))
     }
 
-    fn clean_up<'a>(&'a self, _: &'a str) -> Boxed<'a, anyhow::Result<()>> {
+    fn clean_up<'a>(&'a self, _: &'a str) -> BoxedFuture<'a, anyhow::Result<()>> {
         Box::pin(std::future::ready(Ok(())))
     }
 }
 
-impl FaultTarget for Fake {
+impl FaultTarget for MockFailoverRegion {
     fn inject<'a>(
         &'a self,
         _: Fault,
         zone: &'a ZoneName,
         _: &'a str,
-    ) -> Boxed<'a, anyhow::Result<()>> {
+    ) -> BoxedFuture<'a, anyhow::Result<()>> {
         assert_eq!(zone.as_str(), "us-east-1a");
         *self.fault_at.lock().unwrap() = Some(Instant::now());
         if self.loses {
@@ -117,7 +117,12 @@ impl FaultTarget for Fake {
         Box::pin(std::future::ready(Ok(())))
     }
 
-    fn heal<'a>(&'a self, _: Fault, _: &'a ZoneName, _: &'a str) -> Boxed<'a, anyhow::Result<()>> {
+    fn heal<'a>(
+        &'a self,
+        _: Fault,
+        _: &'a ZoneName,
+        _: &'a str,
+    ) -> BoxedFuture<'a, anyhow::Result<()>> {
         *self.healed.lock().unwrap() = true;
         Box::pin(std::future::ready(Ok(())))
     }
@@ -138,9 +143,9 @@ fn instance() -> DrillInstance {
     }
 }
 
-async fn drill(fake: Fake) -> DrillVerdict {
+async fn drill(fake: MockFailoverRegion) -> DrillVerdict {
     let fake = Arc::new(fake);
-    let ledger = Arc::new(Shared(fake.clone()));
+    let ledger = Arc::new(MockRegionHandle(fake.clone()));
     let drill = MultiAzDrill {
         resume_within: Duration::from_secs(10),
         ..MultiAzDrill::default()
@@ -152,7 +157,7 @@ async fn drill(fake: Fake) -> DrillVerdict {
 
 #[tokio::test(start_paused = true)]
 async fn a_region_that_keeps_its_promise_gets_a_kept_verdict() {
-    let verdict = drill(Fake::default()).await;
+    let verdict = drill(MockFailoverRegion::default()).await;
     assert_eq!(verdict.exit_status(), EXIT_KEPT, "{verdict}");
     assert!(verdict.longest_gap_ms >= 1_500, "{verdict}");
     assert!(
@@ -180,9 +185,9 @@ async fn a_region_that_keeps_its_promise_gets_a_kept_verdict() {
 
 #[tokio::test(start_paused = true)]
 async fn a_region_that_forgets_a_commit_gets_a_broken_verdict() {
-    let verdict = drill(Fake {
+    let verdict = drill(MockFailoverRegion {
         loses: true,
-        ..Fake::default()
+        ..MockFailoverRegion::default()
     })
     .await;
     assert_eq!(
@@ -194,9 +199,9 @@ async fn a_region_that_forgets_a_commit_gets_a_broken_verdict() {
 
 #[tokio::test(start_paused = true)]
 async fn writes_that_do_not_come_back_are_a_broken_verdict() {
-    let verdict = drill(Fake {
+    let verdict = drill(MockFailoverRegion {
         stays_down: true,
-        ..Fake::default()
+        ..MockFailoverRegion::default()
     })
     .await;
     assert_eq!(verdict.fault_to_first_ack_ms, None);

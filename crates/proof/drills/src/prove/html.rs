@@ -1,6 +1,6 @@
 //! The results of `quorate prove` as a self-contained HTML page, without scripts, fonts or images.
 
-use super::report::{COLUMNS, Proof, RowReport, RowVerdict};
+use super::report::{COLUMNS, ProveResults, ScenarioReport, ScenarioVerdict};
 
 const HEAD: &str = r#"<!doctype html>
 <html lang="en">
@@ -31,7 +31,7 @@ const METHOD: &str = "Clients wrote through the endpoints before, during and aft
     processes at once. Readers asked for writes right after their acknowledgement. A read that missed its write is stale, \
     and the lag lasts until a read finds it.";
 
-impl Proof {
+impl ProveResults {
     /// Renders the proof's results as a self-contained HTML page.
     #[must_use]
     pub fn html(&self) -> String {
@@ -58,7 +58,7 @@ impl Proof {
     }
 }
 
-fn table_row(row: &RowReport) -> String {
+fn table_row(row: &ScenarioReport) -> String {
     let [service, between @ .., verdict] = row.cells().map(|cell| escaped(&cell));
     format!(
         "<tr><th scope=\"row\">{service}</th><td>{}</td><td class=\"{}\">{verdict}</td></tr>",
@@ -67,11 +67,11 @@ fn table_row(row: &RowReport) -> String {
     )
 }
 
-fn class(verdict: RowVerdict) -> &'static str {
+fn class(verdict: ScenarioVerdict) -> &'static str {
     match verdict {
-        RowVerdict::Held => "held",
-        RowVerdict::Broken => "broken",
-        RowVerdict::NotRun => "not-run",
+        ScenarioVerdict::Held => "held",
+        ScenarioVerdict::Broken => "broken",
+        ScenarioVerdict::NotRun => "not-run",
     }
 }
 
@@ -85,12 +85,12 @@ fn escaped(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Row;
+    use crate::Scenario;
 
     #[test]
     fn the_words_of_an_error_stay_text() {
-        let row = RowReport::not_run(Row::Aurora, String::from("<b>\"a\" & b</b>"));
-        let page = Proof::new(String::from("<i>"), vec![row]).html();
+        let row = ScenarioReport::not_run(Scenario::Aurora, String::from("<b>\"a\" & b</b>"));
+        let page = ProveResults::new(String::from("<i>"), vec![row]).html();
         assert!(page.contains("Aurora: &lt;b&gt;&quot;a&quot; &amp; b&lt;/b&gt;"));
         assert!(!page.contains("<b>") && !page.contains("<i>"));
         assert!(page.contains("<td class=\"not-run\">not run</td>"));

@@ -3,16 +3,16 @@
 //! Owns the scenarios (the report's rows), their guarantees, and the steps of a fault trial. Must not know how a resource is made
 //! or broken.
 
+mod guarantees;
 mod html;
 mod probe;
-mod promise;
 mod report;
-mod row;
+mod scenario;
 mod trial;
 mod verify;
 
-pub use probe::Part;
-pub use promise::{Loses, Promise, Writes};
-pub use report::{COLUMNS, Measured, Proof, RowReport, RowVerdict};
-pub use row::Row;
-pub use trial::Trial;
+pub use guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailability};
+pub use probe::ProbeTarget;
+pub use report::{COLUMNS, ProveResults, ScenarioMeasurements, ScenarioReport, ScenarioVerdict};
+pub use scenario::Scenario;
+pub use trial::FaultTrial;

@@ -8,16 +8,18 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use quorate_oracle::WriteId;
-use quorate_oracle::freshness::Sighting;
-use quorate_oracle::ledger::{History, check_ledger};
+use quorate_oracle::durability::{WriteHistory, check_ledger};
+use quorate_oracle::read_freshness::ReadAfterWriteSample;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::promise::{Loses, Promise};
-use super::verify::{Observed, ProbeTimes};
-use crate::workload::{Ledger, Readable, Reader, Recorder, Workload, WorkloadConfig};
+use super::guarantees::{AllowedDataLoss, ServiceGuarantees};
+use super::verify::{ProbeObservations, ProbeTimes};
+use crate::workload::{
+    ReadSession, ReadableLedger, Workload, WorkloadConfig, WriteLedger, WriteRecorder,
+};
 
 /// Writers for each probed database, shard or node. The load is light, because all services share one machine with their clients.
 const WRITERS: u32 = 2;
@@ -31,19 +33,23 @@ const READ_BACK_WITHIN: Duration = Duration::from_secs(60);
 const READ_BACK_EVERY: Duration = Duration::from_millis(200);
 
 /// A unit that accepts writes independently: a database, a shard, a node of a cache, or one region of a global table.
-pub struct Part {
+pub struct ProbeTarget {
     name: String,
-    ledger: Arc<dyn Ledger>,
-    reads: Arc<dyn Readable>,
-    promise: Promise,
+    ledger: Arc<dyn WriteLedger>,
+    reads: Arc<dyn ReadableLedger>,
+    promise: ServiceGuarantees,
 }
 
-impl Part {
+impl ProbeTarget {
     /// Describes a database, shard or node to probe. `name` appears in messages, as in "shard 2". `ledger`, which takes the test
     /// writes, must be empty.
-    pub fn new(name: &str, ledger: impl Ledger + Readable + 'static, promise: Promise) -> Part {
+    pub fn new(
+        name: &str,
+        ledger: impl WriteLedger + ReadableLedger + 'static,
+        promise: ServiceGuarantees,
+    ) -> ProbeTarget {
         let ledger = Arc::new(ledger);
-        Part {
+        ProbeTarget {
             name: name.to_owned(),
             reads: ledger.clone(),
             ledger,
@@ -52,8 +58,9 @@ impl Part {
     }
 
     /// Reads all test writes back. A replica that may lag gets time to catch up.
-    async fn read_back(&self, history: &History) -> Result<Vec<WriteId>, String> {
-        let catches_up = !self.promise.fresh_reads && self.promise.loses == Loses::Nothing;
+    async fn read_back(&self, history: &WriteHistory) -> Result<Vec<WriteId>, String> {
+        let catches_up =
+            !self.promise.fresh_reads && self.promise.loses == AllowedDataLoss::Nothing;
         let deadline = Instant::now() + READ_BACK_WITHIN;
         loop {
             let rows = self.ledger.read_back().await;
@@ -67,16 +74,16 @@ impl Part {
 }
 
 /// The writers and readers that run against one database, shard or node. Dropping it stops them.
-pub(super) struct Probe {
-    part: Part,
+pub(super) struct ProbeClients {
+    part: ProbeTarget,
     pub(super) workload: Workload,
     pub(super) fault_times: ProbeTimes,
-    readings: Arc<Mutex<Readings>>,
+    readings: Arc<Mutex<ReadSamples>>,
     readers: JoinSet<()>,
 }
 
-impl Probe {
-    pub(super) fn start(part: Part) -> Probe {
+impl ProbeClients {
+    pub(super) fn start(part: ProbeTarget) -> ProbeClients {
         let config = WorkloadConfig {
             clients: WRITERS,
             pause: WRITE_EVERY,
@@ -84,7 +91,7 @@ impl Probe {
             ..WorkloadConfig::default()
         };
         let workload = Workload::start(&part.ledger, config);
-        let readings = Arc::<Mutex<Readings>>::default();
+        let readings = Arc::<Mutex<ReadSamples>>::default();
         let client = || ReadClient {
             reads: part.reads.clone(),
             reader: None,
@@ -95,8 +102,8 @@ impl Probe {
         let (missed, to_chase) = mpsc::unbounded_channel();
         let mut readers = JoinSet::new();
         readers.spawn(client().sample(missed));
-        readers.spawn(client().chase(to_chase));
-        Probe {
+        readers.spawn(client().poll_missed(to_chase));
+        ProbeClients {
             part,
             workload,
             fault_times: ProbeTimes::default(),
@@ -105,17 +112,17 @@ impl Probe {
         }
     }
 
-    pub(super) fn promise(&self) -> Promise {
+    pub(super) fn promise(&self) -> ServiceGuarantees {
         self.part.promise
     }
 
     /// Stops the clients, and reads all their writes back.
-    pub(super) async fn finish(mut self) -> Observed {
+    pub(super) async fn finish(mut self) -> ProbeObservations {
         let history = self.workload.stop().await;
         let rows = self.part.read_back(&history).await;
         self.readers.shutdown().await;
         let readings = std::mem::take(&mut *locked(&self.readings));
-        Observed {
+        ProbeObservations {
             name: self.part.name,
             promise: self.part.promise,
             fault_times: self.fault_times,
@@ -129,18 +136,18 @@ impl Probe {
 }
 
 #[derive(Default)]
-struct Readings {
-    sightings: Vec<Sighting>,
+struct ReadSamples {
+    sightings: Vec<ReadAfterWriteSample>,
     answered_us: Vec<u64>,
     failed: usize,
 }
 
-fn locked(readings: &Mutex<Readings>) -> MutexGuard<'_, Readings> {
+fn locked(readings: &Mutex<ReadSamples>) -> MutexGuard<'_, ReadSamples> {
     readings.lock().expect("no holder of the lock panics")
 }
 
 /// An acknowledged test write that a read did not find.
-struct Missed {
+struct MissedWrite {
     id: WriteId,
     acknowledged_us: u64,
     /// The index of this write in the list of read samples.
@@ -148,16 +155,16 @@ struct Missed {
 }
 
 struct ReadClient {
-    reads: Arc<dyn Readable>,
-    reader: Option<Box<dyn Reader>>,
-    recorder: Arc<Recorder>,
-    readings: Arc<Mutex<Readings>>,
+    reads: Arc<dyn ReadableLedger>,
+    reader: Option<Box<dyn ReadSession>>,
+    recorder: Arc<WriteRecorder>,
+    readings: Arc<Mutex<ReadSamples>>,
 }
 
 impl ReadClient {
     /// Reads each sampled write right after its acknowledgement. Without new writes it rereads the last one, to show that reads
     /// still work.
-    async fn sample(mut self, missed: mpsc::UnboundedSender<Missed>) {
+    async fn sample(mut self, missed: mpsc::UnboundedSender<MissedWrite>) {
         let mut latest = self.recorder.latest();
         loop {
             sleep(SAMPLE_EVERY).await;
@@ -171,12 +178,12 @@ impl ReadClient {
             };
             let lag_us = (!is_there).then(|| self.recorder.now_us() - acknowledged_us);
             let mut readings = locked(&self.readings);
-            let write = Missed {
+            let write = MissedWrite {
                 id,
                 acknowledged_us,
                 sighting: readings.sightings.len(),
             };
-            readings.sightings.push(Sighting { id, lag_us });
+            readings.sightings.push(ReadAfterWriteSample { id, lag_us });
             if !is_there && missed.send(write).is_err() {
                 return;
             }
@@ -185,7 +192,7 @@ impl ReadClient {
 
     /// Polls the writes that a read missed, round robin, until each is visible. A lost write never appears, and must not block
     /// the others.
-    async fn chase(mut self, mut missed: mpsc::UnboundedReceiver<Missed>) {
+    async fn poll_missed(mut self, mut missed: mpsc::UnboundedReceiver<MissedWrite>) {
         let mut awaited = VecDeque::new();
         loop {
             awaited.extend(std::iter::from_fn(|| missed.try_recv().ok()));

@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
-use super::row::Row;
+use super::scenario::Scenario;
 use crate::verdict::{EXIT_BROKEN, EXIT_KEPT, EXIT_NOT_RUN};
 
-/// The headings of [`RowReport::cells`].
+/// The headings of [`ScenarioReport::cells`].
 pub const COLUMNS: [&str; 8] = [
     "service and form",
     "how it replicates",
@@ -19,7 +19,7 @@ pub const COLUMNS: [&str; 8] = [
 
 /// The measurements of one scenario's test clients. Times are microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Measured {
+pub struct ScenarioMeasurements {
     /// The longest time without an acknowledgement, from the fault on, on the database, shard or node that waited longest.
     pub without_writes_us: u64,
     /// Writes that were acknowledged.
@@ -43,7 +43,7 @@ pub struct Measured {
 /// The outcome of one scenario of `quorate prove`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum RowVerdict {
+pub enum ScenarioVerdict {
     /// The scenario kept all its guarantees.
     Held,
     /// The scenario violated a guarantee.
@@ -54,59 +54,59 @@ pub enum RowVerdict {
 
 /// The result of one scenario: a row in the table that `quorate prove` prints.
 #[derive(Debug, Clone, Serialize)]
-pub struct RowReport {
+pub struct ScenarioReport {
     #[serde(skip)]
-    row: Row,
+    row: Scenario,
     name: &'static str,
     service: &'static str,
     replication: &'static str,
     fault: &'static str,
     /// The clients' measurements; none if the scenario was not run.
-    pub measured: Option<Measured>,
+    pub measured: Option<ScenarioMeasurements>,
     /// The scenario's outcome.
-    pub verdict: RowVerdict,
+    pub verdict: ScenarioVerdict,
     /// The guarantees that the scenario violated, or why it was not run.
     pub reasons: Vec<String>,
     /// Further measurements of the scenario, as footnotes to the results table.
     pub notes: Vec<String>,
 }
 
-impl RowReport {
+impl ScenarioReport {
     /// The report for a scenario that could not be run. `why` consists of complete sentences.
     #[must_use]
-    pub fn not_run(row: Row, why: String) -> RowReport {
+    pub fn not_run(row: Scenario, why: String) -> ScenarioReport {
         let [service, replication, fault] = row.words();
-        RowReport {
+        ScenarioReport {
             row,
             name: row.name(),
             service,
             replication,
             fault,
             measured: None,
-            verdict: RowVerdict::NotRun,
+            verdict: ScenarioVerdict::NotRun,
             reasons: vec![why],
             notes: Vec::new(),
         }
     }
 
-    pub(super) fn of(row: Row, measured: Measured) -> RowReport {
-        RowReport {
+    pub(super) fn of(row: Scenario, measured: ScenarioMeasurements) -> ScenarioReport {
+        ScenarioReport {
             measured: Some(measured),
-            verdict: RowVerdict::Held,
+            verdict: ScenarioVerdict::Held,
             reasons: Vec::new(),
-            ..RowReport::not_run(row, String::new())
+            ..ScenarioReport::not_run(row, String::new())
         }
     }
 
     /// The scenario that this report is for.
     #[must_use]
-    pub fn row(&self) -> Row {
+    pub fn row(&self) -> Scenario {
         self.row
     }
 
     /// Records a violated guarantee, described by `sentence`.
-    pub fn broke(&mut self, sentence: String) {
-        self.verdict = RowVerdict::Broken;
+    pub fn record_violation(&mut self, sentence: String) {
+        self.verdict = ScenarioVerdict::Broken;
         self.reasons.push(sentence);
     }
 
@@ -115,13 +115,13 @@ impl RowReport {
     pub fn cells(&self) -> [String; 8] {
         let share =
             |some, all, is_allowed| format!("{some} of {all}{}", if is_allowed { "*" } else { "" });
-        let figure = |of: &dyn Fn(&Measured) -> String| {
+        let figure = |of: &dyn Fn(&ScenarioMeasurements) -> String| {
             self.measured.as_ref().map_or_else(|| "-".to_owned(), of)
         };
         let verdict = match self.verdict {
-            RowVerdict::Held => "held",
-            RowVerdict::Broken => "BROKEN",
-            RowVerdict::NotRun => "not run",
+            ScenarioVerdict::Held => "held",
+            ScenarioVerdict::Broken => "BROKEN",
+            ScenarioVerdict::NotRun => "not run",
         };
         [
             self.service.to_owned(),
@@ -148,26 +148,26 @@ pub(super) fn span(us: u64) -> String {
 
 /// The complete results of `quorate prove`.
 #[derive(Debug, Clone, Serialize)]
-pub struct Proof {
+pub struct ProveResults {
     /// A sentence that names the executable, the machine and the date of this `quorate prove` run.
     pub setting: String,
     /// The overall verdict: broken if any scenario violated a guarantee, otherwise not run if any scenario was not run.
-    pub verdict: RowVerdict,
+    pub verdict: ScenarioVerdict,
     /// The results of the scenarios, in display order.
-    pub rows: Vec<RowReport>,
+    pub rows: Vec<ScenarioReport>,
 }
 
-impl Proof {
+impl ProveResults {
     /// Sorts the scenarios' results, and combines their verdicts into an overall one.
     #[must_use]
-    pub fn new(setting: String, mut rows: Vec<RowReport>) -> Proof {
-        rows.sort_by_key(RowReport::row);
-        let verdict = [RowVerdict::Broken, RowVerdict::NotRun]
+    pub fn new(setting: String, mut rows: Vec<ScenarioReport>) -> ProveResults {
+        rows.sort_by_key(ScenarioReport::row);
+        let verdict = [ScenarioVerdict::Broken, ScenarioVerdict::NotRun]
             .into_iter()
             .find(|verdict| rows.iter().any(|row| row.verdict == *verdict));
-        Proof {
+        ProveResults {
             setting,
-            verdict: verdict.unwrap_or(RowVerdict::Held),
+            verdict: verdict.unwrap_or(ScenarioVerdict::Held),
             rows,
         }
     }
@@ -176,9 +176,9 @@ impl Proof {
     #[must_use]
     pub fn exit_status(&self) -> u8 {
         match self.verdict {
-            RowVerdict::Held => EXIT_KEPT,
-            RowVerdict::Broken => EXIT_BROKEN,
-            RowVerdict::NotRun => EXIT_NOT_RUN,
+            ScenarioVerdict::Held => EXIT_KEPT,
+            ScenarioVerdict::Broken => EXIT_BROKEN,
+            ScenarioVerdict::NotRun => EXIT_NOT_RUN,
         }
     }
 
@@ -186,9 +186,9 @@ impl Proof {
     #[must_use]
     pub fn summary(&self) -> &'static str {
         match self.verdict {
-            RowVerdict::Held => "Every promise held.",
-            RowVerdict::Broken => "A promise was BROKEN.",
-            RowVerdict::NotRun => "The proof is incomplete: not every row could be run.",
+            ScenarioVerdict::Held => "Every promise held.",
+            ScenarioVerdict::Broken => "A promise was BROKEN.",
+            ScenarioVerdict::NotRun => "The proof is incomplete: not every row could be run.",
         }
     }
 
@@ -213,18 +213,18 @@ mod tests {
 
     #[test]
     fn a_broken_row_outweighs_one_that_was_not_run() {
-        use RowVerdict::{Broken, Held, NotRun};
+        use ScenarioVerdict::{Broken, Held, NotRun};
         for (verdicts, status) in [
             (&[Held, Held][..], 0),
             (&[Held, Broken], 1),
             (&[NotRun, Broken], 1),
             (&[Held, NotRun], 2),
         ] {
-            let row = |verdict: &RowVerdict| RowReport {
+            let row = |verdict: &ScenarioVerdict| ScenarioReport {
                 verdict: *verdict,
-                ..RowReport::not_run(Row::Aurora, String::new())
+                ..ScenarioReport::not_run(Scenario::Aurora, String::new())
             };
-            let proof = Proof::new(String::new(), verdicts.iter().map(row).collect());
+            let proof = ProveResults::new(String::new(), verdicts.iter().map(row).collect());
             assert_eq!(proof.exit_status(), status, "{verdicts:?}");
         }
     }

@@ -10,10 +10,10 @@ use anyhow::ensure;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
-use super::probe::{Part, Probe};
-use super::promise::Writes;
-use super::report::RowReport;
-use super::row::Row;
+use super::guarantees::WriteAvailability;
+use super::probe::{ProbeClients, ProbeTarget};
+use super::report::ScenarioReport;
+use super::scenario::Scenario;
 use super::verify::{ProbeTimes, verify};
 
 /// The deadline for a service to acknowledge writes again. Missing it violates the availability guarantee.
@@ -22,19 +22,28 @@ const WRITES_WITHIN: Duration = Duration::from_secs(60);
 const WAIT_FOR_MIN: Duration = Duration::from_secs(5);
 
 /// A set of scenarios whose clients are running, to be measured under one fault.
-pub struct Trial {
-    rows: Vec<(Row, Vec<Probe>)>,
+pub struct FaultTrial {
+    rows: Vec<(Scenario, Vec<ProbeClients>)>,
     phase: Duration,
 }
 
-impl Trial {
+impl FaultTrial {
     /// Starts the clients, and lets them work undisturbed for one `phase`.
     ///
     /// # Errors
     /// When a probed database, shard or node takes no writes even without a fault.
-    pub async fn begin(rows: Vec<(Row, Vec<Part>)>, phase: Duration) -> anyhow::Result<Trial> {
-        let start = |(row, parts): (Row, Vec<Part>)| {
-            (row, parts.into_iter().map(Probe::start).collect::<Vec<_>>())
+    pub async fn begin(
+        rows: Vec<(Scenario, Vec<ProbeTarget>)>,
+        phase: Duration,
+    ) -> anyhow::Result<FaultTrial> {
+        let start = |(row, parts): (Scenario, Vec<ProbeTarget>)| {
+            (
+                row,
+                parts
+                    .into_iter()
+                    .map(ProbeClients::start)
+                    .collect::<Vec<_>>(),
+            )
         };
         let rows: Vec<_> = rows.into_iter().map(start).collect();
         for (row, probes) in &rows {
@@ -44,11 +53,11 @@ impl Trial {
             }
         }
         sleep(phase).await;
-        Ok(Trial { rows, phase })
+        Ok(FaultTrial { rows, phase })
     }
 
     /// Drops a scenario that the fault would not affect, and stops its clients.
-    pub fn leave_out(&mut self, row: Row) {
+    pub fn leave_out(&mut self, row: Scenario) {
         self.rows.retain(|(other, _)| *other != row);
     }
 
@@ -62,12 +71,15 @@ impl Trial {
         strike: impl Future<Output = anyhow::Result<()>>,
         heal: impl Future<Output = anyhow::Result<()>>,
         recover: impl Future<Output = anyhow::Result<()>>,
-    ) -> anyhow::Result<Vec<RowReport>> {
+    ) -> anyhow::Result<Vec<ScenarioReport>> {
         self.mark(|fault_times| &mut fault_times.strike_us);
         strike.await?;
         self.mark(|fault_times| &mut fault_times.down_us);
-        self.await_writes(|writes| writes == Writes::GoOn).await;
-        let waits = self.probes().any(|p| p.promise().writes == Writes::Wait);
+        self.await_writes(|writes| writes == WriteAvailability::GoOn)
+            .await;
+        let waits = self
+            .probes()
+            .any(|p| p.promise().writes == WriteAvailability::Wait);
         let at_least = if waits { WAIT_FOR_MIN } else { Duration::ZERO };
         sleep(self.phase.max(at_least)).await;
         self.mark(|fault_times| &mut fault_times.heal_us);
@@ -77,17 +89,20 @@ impl Trial {
         let recovered = recover.await;
         sleep(self.phase).await;
         self.mark(|fault_times| &mut fault_times.end_us);
-        let finish = async |(row, probes): (Row, Vec<Probe>)| {
-            let mut report = verify(row, &join_all(probes.into_iter().map(Probe::finish)).await);
+        let finish = async |(row, probes): (Scenario, Vec<ProbeClients>)| {
+            let mut report = verify(
+                row,
+                &join_all(probes.into_iter().map(ProbeClients::finish)).await,
+            );
             if let Err(why) = &recovered {
-                report.broke(format!("The region did not recover: {why:#}"));
+                report.record_violation(format!("The region did not recover: {why:#}"));
             }
             report
         };
         Ok(join_all(self.rows.into_iter().map(finish)).await)
     }
 
-    fn probes(&self) -> impl Iterator<Item = &Probe> {
+    fn probes(&self) -> impl Iterator<Item = &ProbeClients> {
         self.rows.iter().flat_map(|(_, probes)| probes)
     }
 
@@ -99,7 +114,7 @@ impl Trial {
 
     /// Waits, up to a timeout, for an acknowledged write on each tested database whose write guarantee matches `is_due`. Missing
     /// ones are detected later, from the recorded operations.
-    async fn await_writes(&self, is_due: fn(Writes) -> bool) {
+    async fn await_writes(&self, is_due: fn(WriteAvailability) -> bool) {
         let due = self.probes().filter(|p| is_due(p.promise().writes));
         let workloads = due.map(|probe| &probe.workload);
         join_all(workloads.map(|w| w.acknowledged_since(w.now_us(), WRITES_WITHIN))).await;
@@ -114,16 +129,19 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
-    use crate::{Boxed, Ledger, Readable, Reader, RowVerdict, Session, WriteEnd};
+    use crate::{
+        BoxedFuture, ReadSession, ReadableLedger, ScenarioVerdict, WriteLedger, WriteResult,
+        WriteSession,
+    };
 
     /// A mock store in which each write becomes visible after a delay.
     #[derive(Clone, Default)]
-    struct Late {
+    struct DelayedMockStore {
         delay: Duration,
         rows: Arc<Mutex<Vec<(WriteId, Instant)>>>,
     }
 
-    impl Late {
+    impl DelayedMockStore {
         fn visible(&self) -> Vec<WriteId> {
             let rows = self.rows.lock().unwrap();
             let old = rows.iter().filter(|(_, at)| at.elapsed() >= self.delay);
@@ -131,43 +149,48 @@ mod tests {
         }
     }
 
-    impl Session for Late {
-        fn write(&mut self, id: WriteId) -> Boxed<'_, WriteEnd> {
+    impl WriteSession for DelayedMockStore {
+        fn write(&mut self, id: WriteId) -> BoxedFuture<'_, WriteResult> {
             self.rows.lock().unwrap().push((id, Instant::now()));
-            Box::pin(async { WriteEnd::acknowledged() })
+            Box::pin(async { WriteResult::acknowledged() })
         }
     }
 
-    impl Reader for Late {
-        fn has(&mut self, id: WriteId) -> Boxed<'_, anyhow::Result<bool>> {
+    impl ReadSession for DelayedMockStore {
+        fn has(&mut self, id: WriteId) -> BoxedFuture<'_, anyhow::Result<bool>> {
             Box::pin(async move { Ok(self.visible().contains(&id)) })
         }
     }
 
-    impl Ledger for Late {
-        fn connect(&self) -> Boxed<'_, anyhow::Result<Box<dyn Session>>> {
-            Box::pin(async { Ok(Box::new(self.clone()) as Box<dyn Session>) })
+    impl WriteLedger for DelayedMockStore {
+        fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
+            Box::pin(async { Ok(Box::new(self.clone()) as Box<dyn WriteSession>) })
         }
 
-        fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
+        fn read_back(&self) -> BoxedFuture<'_, anyhow::Result<Vec<WriteId>>> {
             Box::pin(async { Ok(self.visible()) })
         }
     }
 
-    impl Readable for Late {
-        fn reader(&self) -> Boxed<'_, anyhow::Result<Box<dyn Reader>>> {
-            Box::pin(async { Ok(Box::new(self.clone()) as Box<dyn Reader>) })
+    impl ReadableLedger for DelayedMockStore {
+        fn reader(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn ReadSession>>> {
+            Box::pin(async { Ok(Box::new(self.clone()) as Box<dyn ReadSession>) })
         }
     }
 
     /// Runs a scenario against a mock store, with a fault that either empties the store or does nothing.
-    async fn tried(row: Row, delay_ms: u64, empties: bool) -> RowReport {
-        let store = Late {
+    async fn tried(row: Scenario, delay_ms: u64, empties: bool) -> ScenarioReport {
+        let store = DelayedMockStore {
             delay: Duration::from_millis(delay_ms),
-            ..Late::default()
+            ..DelayedMockStore::default()
         };
-        let rows = vec![(row, vec![Part::new("it", store.clone(), row.promise())])];
-        let trial = Trial::begin(rows, Duration::from_secs(1)).await.unwrap();
+        let rows = vec![(
+            row,
+            vec![ProbeTarget::new("it", store.clone(), row.promise())],
+        )];
+        let trial = FaultTrial::begin(rows, Duration::from_secs(1))
+            .await
+            .unwrap();
         let strike = async {
             store.rows.lock().unwrap().retain(|_| !empties);
             Ok(())
@@ -178,8 +201,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn readers_measure_the_lag_of_a_late_copy() {
-        let report = tried(Row::ReadReplica, 300, false).await;
-        assert_eq!(report.verdict, RowVerdict::Held, "{report:?}");
+        let report = tried(Scenario::ReadReplica, 300, false).await;
+        assert_eq!(report.verdict, ScenarioVerdict::Held, "{report:?}");
         let measured = report.measured.unwrap();
         assert!(measured.reads > 30 && measured.stale_reads == measured.reads);
         assert!((300_000..450_000).contains(&measured.lag_p99_us));
@@ -188,11 +211,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn clients_notice_a_store_that_lags_or_forgets() {
         for (delay_ms, empties, verdict) in [
-            (0, false, RowVerdict::Held),
-            (5, false, RowVerdict::Broken),
-            (0, true, RowVerdict::Broken),
+            (0, false, ScenarioVerdict::Held),
+            (5, false, ScenarioVerdict::Broken),
+            (0, true, ScenarioVerdict::Broken),
         ] {
-            let report = tried(Row::MultiAz, delay_ms, empties).await;
+            let report = tried(Scenario::MultiAz, delay_ms, empties).await;
             assert_eq!(report.verdict, verdict, "{report:?}");
         }
     }

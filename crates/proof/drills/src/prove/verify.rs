@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use quorate_oracle::WriteId;
-use quorate_oracle::freshness::{Sighting, check_freshness};
-use quorate_oracle::gaps::{first_acknowledged_after, longest_gap};
-use quorate_oracle::ledger::{History, Outcome, check_ledger};
+use quorate_oracle::durability::{WriteHistory, WriteOutcome, check_ledger};
+use quorate_oracle::read_freshness::{ReadAfterWriteSample, check_freshness};
+use quorate_oracle::write_outages::{first_acknowledged_after, longest_gap};
 
-use super::promise::{Loses, Promise, Writes};
-use super::report::{Measured, RowReport, span};
-use super::row::Row;
+use super::guarantees::{AllowedDataLoss, ServiceGuarantees, WriteAvailability};
+use super::report::{ScenarioMeasurements, ScenarioReport, span};
+use super::scenario::Scenario;
 
 /// The times at which a fault was injected and healed, counted from when the workload began.
 #[derive(Debug, Clone, Copy, Default)]
@@ -28,14 +28,14 @@ pub(super) struct ProbeTimes {
 
 /// The observations of the clients of one database, shard or node.
 #[derive(Debug, Clone)]
-pub(super) struct Observed {
+pub(super) struct ProbeObservations {
     pub(super) name: String,
-    pub(super) promise: Promise,
+    pub(super) promise: ServiceGuarantees,
     pub(super) fault_times: ProbeTimes,
-    pub(super) history: History,
+    pub(super) history: WriteHistory,
     /// The ids of the writes that were present at the end, or why they could not be read.
     pub(super) rows: Result<Vec<WriteId>, String>,
-    pub(super) sightings: Vec<Sighting>,
+    pub(super) sightings: Vec<ReadAfterWriteSample>,
     /// The start time of each read that got a response.
     pub(super) answered_us: Vec<u64>,
     /// How many reads ended in an error.
@@ -43,17 +43,22 @@ pub(super) struct Observed {
 }
 
 /// Sums up a scenario's observations over its databases, shards or nodes, and checks each against its guarantees.
-pub(super) fn verify(row: Row, parts: &[Observed]) -> RowReport {
-    let sightings: Vec<_> = parts.iter().flat_map(Observed::of_kept_writes).collect();
+pub(super) fn verify(row: Scenario, parts: &[ProbeObservations]) -> ScenarioReport {
+    let sightings: Vec<_> = parts
+        .iter()
+        .flat_map(ProbeObservations::of_kept_writes)
+        .collect();
     let freshness = check_freshness(&sightings);
-    let gaps = parts.iter().map(Observed::without_writes_us);
-    let mut report = RowReport::of(
+    let gaps = parts.iter().map(ProbeObservations::without_writes_us);
+    let mut report = ScenarioReport::of(
         row,
-        Measured {
+        ScenarioMeasurements {
             without_writes_us: gaps.max().unwrap_or(0),
-            acknowledged: parts.iter().map(Observed::acknowledged).sum(),
+            acknowledged: parts.iter().map(ProbeObservations::acknowledged).sum(),
             lost: parts.iter().map(|part| part.lost_since(0)).sum(),
-            may_lose: parts.iter().any(|p| p.promise.loses != Loses::Nothing),
+            may_lose: parts
+                .iter()
+                .any(|p| p.promise.loses != AllowedDataLoss::Nothing),
             reads: freshness.reads,
             stale_reads: freshness.stale,
             may_be_stale: parts.iter().any(|part| !part.promise.fresh_reads),
@@ -69,14 +74,14 @@ pub(super) fn verify(row: Row, parts: &[Observed]) -> RowReport {
             part.of_errors(),
         ];
         for breach in breaches.into_iter().flatten() {
-            report.broke(format!("On {}, {breach}.", part.name));
+            report.record_violation(format!("On {}, {breach}.", part.name));
         }
         report.notes.extend(part.note(parts));
     }
     report
 }
 
-impl Observed {
+impl ProbeObservations {
     fn present(&self) -> BTreeSet<WriteId> {
         self.rows.iter().flatten().copied().collect()
     }
@@ -84,7 +89,7 @@ impl Observed {
     fn acknowledged_since(&self, at_us: u64) -> impl Iterator<Item = WriteId> {
         let attempts = self.history.attempts.iter();
         attempts
-            .filter(move |a| a.outcome == Outcome::Acknowledged && a.start_us >= at_us)
+            .filter(move |a| a.outcome == WriteOutcome::Acknowledged && a.start_us >= at_us)
             .map(|attempt| attempt.id)
     }
 
@@ -99,9 +104,10 @@ impl Observed {
     }
 
     /// The read samples of the writes that survived. A read that misses a lost write counts as a loss, not as stale.
-    fn of_kept_writes(&self) -> Vec<Sighting> {
+    fn of_kept_writes(&self) -> Vec<ReadAfterWriteSample> {
         let present = self.present();
-        let counts = |seen: &Sighting| seen.lag_us.is_none() || present.contains(&seen.id);
+        let counts =
+            |seen: &ReadAfterWriteSample| seen.lag_us.is_none() || present.contains(&seen.id);
         self.sightings.iter().copied().filter(counts).collect()
     }
 
@@ -125,9 +131,9 @@ impl Observed {
             Err(why) => return Some(format!("the writes could not be read back: {why}")),
         };
         let lost = match self.promise.loses {
-            Loses::Nothing => ledger.lost,
-            Loses::WhatItHeld => self.lost_since(self.fault_times.down_us),
-            Loses::Anything => 0,
+            AllowedDataLoss::Nothing => ledger.lost,
+            AllowedDataLoss::WhatItHeld => self.lost_since(self.fault_times.down_us),
+            AllowedDataLoss::Anything => 0,
         };
         let counts = [
             (lost, "acknowledged writes were lost"),
@@ -149,7 +155,7 @@ impl Observed {
             Some(format!("{stale} reads missed an acknowledged write"))
         } else if self.reads_within(fault_times.down_us, u64::MAX) == 0 {
             Some(String::from("no read was answered after the fault"))
-        } else if self.promise.writes == Writes::Wait
+        } else if self.promise.writes == WriteAvailability::Wait
             && self.reads_within(halfway_us, fault_times.heal_us) == 0
         {
             Some(String::from("reads stopped while writes waited"))
@@ -167,8 +173,8 @@ impl Observed {
             self.promise.writes,
             writes_within(fault_times.down_us, fault_times.heal_us),
         ) {
-            (Writes::GoOn, false) => "no write was acknowledged while the fault lasted",
-            (Writes::Wait, true) => "a write was acknowledged with too few copies",
+            (WriteAvailability::GoOn, false) => "no write was acknowledged while the fault lasted",
+            (WriteAvailability::Wait, true) => "a write was acknowledged with too few copies",
             _ if !writes_within(fault_times.heal_us, fault_times.healed_us) => {
                 "writes did not resume after the fault"
             }
@@ -186,28 +192,33 @@ impl Observed {
 
     /// A footnote for a scenario's results: it explains a write outage whose length the test chose, or a guarantee that has no
     /// column.
-    fn note(&self, parts: &[Observed]) -> Option<String> {
+    fn note(&self, parts: &[ProbeObservations]) -> Option<String> {
         let ProbeTimes {
             down_us, heal_us, ..
         } = self.fault_times;
         let away = span(heal_us - down_us);
         match self.promise.writes {
-            Writes::GoOn if !self.promise.may_fail && self.of_errors().is_none() => {
+            WriteAvailability::GoOn if !self.promise.may_fail && self.of_errors().is_none() => {
                 Some(String::from("No statement failed."))
             }
-            Writes::GoOn => None,
-            Writes::Wait => Some(format!(
+            WriteAvailability::GoOn => None,
+            WriteAvailability::Wait => Some(format!(
                 "The fourth copy was away for {away}. Readers answered {} reads in that time.",
                 self.reads_within(down_us, heal_us)
             )),
-            Writes::Stop => {
+            WriteAvailability::Stop => {
                 let others = || parts.iter().filter(|part| part.name != self.name);
                 Some(format!(
                     "The fault stopped {} for {away}, and it lost {} keys. The other nodes lost {}, and went {} without writes at most.",
                     self.name,
                     self.lost_since(0),
                     others().map(|part| part.lost_since(0)).sum::<u64>(),
-                    span(others().map(Observed::without_writes_us).max().unwrap_or(0)),
+                    span(
+                        others()
+                            .map(ProbeObservations::without_writes_us)
+                            .max()
+                            .unwrap_or(0)
+                    ),
                 ))
             }
         }

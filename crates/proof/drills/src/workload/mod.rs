@@ -4,6 +4,6 @@ mod client;
 mod recorder;
 mod run;
 
-pub use client::{Ledger, Readable, Reader, Session, WriteEnd};
-pub(crate) use recorder::Recorder;
+pub use client::{ReadSession, ReadableLedger, WriteLedger, WriteResult, WriteSession};
+pub(crate) use recorder::WriteRecorder;
 pub use run::{Workload, WorkloadConfig};

@@ -4,24 +4,24 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use quorate_oracle::WriteId;
-use quorate_oracle::ledger::{Attempt, History, Outcome};
+use quorate_oracle::durability::{WriteAttempt, WriteHistory, WriteOutcome};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// Records the test clients' write attempts, timed on one monotonic clock.
 #[derive(Debug)]
-pub(crate) struct Recorder {
+pub(crate) struct WriteRecorder {
     start: Instant,
-    attempts: Mutex<Vec<Attempt>>,
+    attempts: Mutex<Vec<WriteAttempt>>,
     /// The latest start time of any acknowledged write.
     newest_acknowledged: watch::Sender<Option<u64>>,
     /// The write that was acknowledged last, and when.
     latest: watch::Sender<Option<(WriteId, u64)>>,
 }
 
-impl Recorder {
-    pub(crate) fn new() -> Recorder {
-        Recorder {
+impl WriteRecorder {
+    pub(crate) fn new() -> WriteRecorder {
+        WriteRecorder {
             start: Instant::now(),
             attempts: Mutex::default(),
             newest_acknowledged: watch::Sender::new(None),
@@ -34,9 +34,9 @@ impl Recorder {
         u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    pub(crate) fn note(&self, id: WriteId, start_us: u64, outcome: Outcome) {
+    pub(crate) fn note(&self, id: WriteId, start_us: u64, outcome: WriteOutcome) {
         let end_us = self.now_us();
-        let attempt = Attempt {
+        let attempt = WriteAttempt {
             id,
             start_us,
             end_us,
@@ -46,7 +46,7 @@ impl Recorder {
             .lock()
             .expect("no holder of the lock panics")
             .push(attempt);
-        if outcome == Outcome::Acknowledged {
+        if outcome == WriteOutcome::Acknowledged {
             self.newest_acknowledged
                 .send_modify(|newest| *newest = (*newest).max(Some(start_us)));
             self.latest.send_replace(Some((id, end_us)));
@@ -65,12 +65,12 @@ impl Recorder {
         matches!(tokio::time::timeout(within, wait).await, Ok(Ok(_)))
     }
 
-    pub(crate) fn history(&self) -> History {
+    pub(crate) fn history(&self) -> WriteHistory {
         let attempts = self
             .attempts
             .lock()
             .expect("no holder of the lock panics")
             .clone();
-        History { attempts }
+        WriteHistory { attempts }
     }
 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use quorate_base::Backoff;
 use quorate_oracle::WriteId;
-use quorate_oracle::ledger::History;
+use quorate_oracle::durability::WriteHistory;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::workload::client::{Ledger, Session};
-use crate::workload::recorder::Recorder;
+use crate::workload::client::{WriteLedger, WriteSession};
+use crate::workload::recorder::WriteRecorder;
 
 /// The number and pacing of a drill's writing clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,7 +38,7 @@ impl Default for WorkloadConfig {
 
 /// A drill's running clients. Dropping this stops them, and discards their operation history.
 pub struct Workload {
-    recorder: Arc<Recorder>,
+    recorder: Arc<WriteRecorder>,
     stop: watch::Sender<bool>,
     clients: JoinSet<()>,
 }
@@ -46,12 +46,12 @@ pub struct Workload {
 impl Workload {
     /// Starts the clients.
     #[must_use]
-    pub fn start(ledger: &Arc<dyn Ledger>, config: WorkloadConfig) -> Workload {
-        let recorder = Arc::new(Recorder::new());
+    pub fn start(ledger: &Arc<dyn WriteLedger>, config: WorkloadConfig) -> Workload {
+        let recorder = Arc::new(WriteRecorder::new());
         let stop = watch::Sender::new(false);
         let mut clients = JoinSet::new();
         for client in 0..config.clients.clamp(1, 10_000) {
-            let writer = Writer {
+            let writer = WorkloadWriter {
                 client,
                 number: 0,
                 ledger: ledger.clone(),
@@ -79,18 +79,18 @@ impl Workload {
         self.recorder.acknowledged_since(at_us, within).await
     }
 
-    pub(crate) fn recorder(&self) -> Arc<Recorder> {
+    pub(crate) fn recorder(&self) -> Arc<WriteRecorder> {
         self.recorder.clone()
     }
 
     /// The clients' write attempts so far, with their outcomes.
     #[must_use]
-    pub fn history(&self) -> History {
+    pub fn history(&self) -> WriteHistory {
         self.recorder.history()
     }
 
     /// Tells the clients to stop, waits until the last write has ended, and returns the operation history.
-    pub async fn stop(mut self) -> History {
+    pub async fn stop(mut self) -> WriteHistory {
         self.stop.send_replace(true);
         while let Some(ended) = self.clients.join_next().await {
             if let Err(error) = ended {
@@ -101,16 +101,16 @@ impl Workload {
     }
 }
 
-struct Writer {
+struct WorkloadWriter {
     client: u32,
     number: u64,
-    ledger: Arc<dyn Ledger>,
-    recorder: Arc<Recorder>,
+    ledger: Arc<dyn WriteLedger>,
+    recorder: Arc<WriteRecorder>,
     config: WorkloadConfig,
     stop: watch::Receiver<bool>,
 }
 
-impl Writer {
+impl WorkloadWriter {
     async fn run(mut self) {
         while let Some(session) = self.connect().await {
             self.write_on(session).await;
@@ -118,7 +118,7 @@ impl Writer {
     }
 
     /// Connects, retrying until that succeeds. None if the client is told to stop first.
-    async fn connect(&mut self) -> Option<Box<dyn Session>> {
+    async fn connect(&mut self) -> Option<Box<dyn WriteSession>> {
         let mut backoff = Backoff::new(self.config.backoff_min, self.config.backoff_max);
         loop {
             if *self.stop.borrow() {
@@ -136,7 +136,7 @@ impl Writer {
     }
 
     /// Writes until the session breaks, or told to stop.
-    async fn write_on(&mut self, mut session: Box<dyn Session>) {
+    async fn write_on(&mut self, mut session: Box<dyn WriteSession>) {
         while !*self.stop.borrow() {
             let id = WriteId::of(self.client, self.number);
             self.number += 1;
@@ -162,43 +162,43 @@ mod tests {
     use std::collections::VecDeque;
     use std::sync::Mutex;
 
-    use quorate_oracle::ledger::{Outcome, check_ledger};
+    use quorate_oracle::durability::{WriteOutcome, check_ledger};
 
     use super::*;
-    use crate::region::Boxed;
-    use crate::workload::client::WriteEnd;
+    use crate::region::BoxedFuture;
+    use crate::workload::client::WriteResult;
 
     /// A mock store whose first writes have scripted outcomes. Later ones are acknowledged.
     #[derive(Default)]
-    struct Scripted {
-        script: Arc<Mutex<VecDeque<Outcome>>>,
+    struct ScriptedLedger {
+        script: Arc<Mutex<VecDeque<WriteOutcome>>>,
         rows: Arc<Mutex<Vec<WriteId>>>,
         refusals: Mutex<u32>,
     }
 
     struct ScriptedSession {
-        script: Arc<Mutex<VecDeque<Outcome>>>,
+        script: Arc<Mutex<VecDeque<WriteOutcome>>>,
         rows: Arc<Mutex<Vec<WriteId>>>,
     }
 
-    impl Session for ScriptedSession {
-        fn write(&mut self, id: WriteId) -> Boxed<'_, WriteEnd> {
+    impl WriteSession for ScriptedSession {
+        fn write(&mut self, id: WriteId) -> BoxedFuture<'_, WriteResult> {
             let end = match self.script.lock().unwrap().pop_front() {
-                None | Some(Outcome::Acknowledged) => WriteEnd::acknowledged(),
-                Some(Outcome::Failed) => WriteEnd::failed(String::from("refused")),
-                Some(Outcome::Unknown) => WriteEnd::unknown(String::from("cut")),
+                None | Some(WriteOutcome::Acknowledged) => WriteResult::acknowledged(),
+                Some(WriteOutcome::Failed) => WriteResult::failed(String::from("refused")),
+                Some(WriteOutcome::Unknown) => WriteResult::unknown(String::from("cut")),
             };
-            if end.outcome != Outcome::Failed {
+            if end.outcome != WriteOutcome::Failed {
                 self.rows.lock().unwrap().push(id);
             }
             Box::pin(std::future::ready(end))
         }
     }
 
-    impl Ledger for Scripted {
-        fn connect(&self) -> Boxed<'_, anyhow::Result<Box<dyn Session>>> {
+    impl WriteLedger for ScriptedLedger {
+        fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
             let mut refusals = self.refusals.lock().unwrap();
-            let answer: anyhow::Result<Box<dyn Session>> = if *refusals > 0 {
+            let answer: anyhow::Result<Box<dyn WriteSession>> = if *refusals > 0 {
                 *refusals -= 1;
                 Err(anyhow::anyhow!("nobody there"))
             } else {
@@ -210,23 +210,23 @@ mod tests {
             Box::pin(std::future::ready(answer))
         }
 
-        fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
+        fn read_back(&self) -> BoxedFuture<'_, anyhow::Result<Vec<WriteId>>> {
             Box::pin(std::future::ready(Ok(self.rows.lock().unwrap().clone())))
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn clients_reconnect_and_never_use_a_write_twice() {
-        let scripted = Scripted::default();
+        let scripted = ScriptedLedger::default();
         let script = [
-            Outcome::Unknown,
-            Outcome::Failed,
-            Outcome::Acknowledged,
-            Outcome::Failed,
+            WriteOutcome::Unknown,
+            WriteOutcome::Failed,
+            WriteOutcome::Acknowledged,
+            WriteOutcome::Failed,
         ];
         scripted.script.lock().unwrap().extend(script);
         *scripted.refusals.lock().unwrap() = 5;
-        let ledger: Arc<dyn Ledger> = Arc::new(scripted);
+        let ledger: Arc<dyn WriteLedger> = Arc::new(scripted);
         let config = WorkloadConfig {
             clients: 3,
             ..WorkloadConfig::default()
@@ -247,11 +247,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn waiting_for_an_acknowledgement_is_bounded() {
-        let scripted = Scripted::default();
+        let scripted = ScriptedLedger::default();
         *scripted.refusals.lock().unwrap() = u32::MAX;
-        let ledger: Arc<dyn Ledger> = Arc::new(scripted);
+        let ledger: Arc<dyn WriteLedger> = Arc::new(scripted);
         let workload = Workload::start(&ledger, WorkloadConfig::default());
         assert!(!workload.acknowledged_since(0, Duration::from_secs(2)).await);
-        assert_eq!(workload.stop().await, History::default());
+        assert_eq!(workload.stop().await, WriteHistory::default());
     }
 }

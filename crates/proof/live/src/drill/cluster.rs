@@ -3,10 +3,10 @@
 use anyhow::Context;
 
 use quorate_base::{NodeId, UnixMillis};
-use quorate_drills::{Boxed, DrillEvent, DrillInstance, DrillRegion, InstanceState};
+use quorate_drills::{BoxedFuture, DrillEvent, DrillInstance, DrillRegion, InstanceState};
 use quorate_rds::clusters::model::{Cluster, ClusterMember};
 
-use super::live::LiveRegion;
+use super::running_region::LiveRegion;
 
 const MEMBERS: u32 = 2;
 
@@ -21,7 +21,7 @@ impl LiveCluster {
 }
 
 impl DrillRegion for LiveCluster {
-    fn instance(&self) -> Boxed<'_, anyhow::Result<DrillInstance>> {
+    fn instance(&self) -> BoxedFuture<'_, anyhow::Result<DrillInstance>> {
         Box::pin(async {
             let id = self.0.id();
             self.0.create_cluster(id, MEMBERS).await?;
@@ -33,7 +33,7 @@ impl DrillRegion for LiveCluster {
         })
     }
 
-    fn state<'a>(&'a self, id: &'a str) -> Boxed<'a, anyhow::Result<InstanceState>> {
+    fn state<'a>(&'a self, id: &'a str) -> BoxedFuture<'a, anyhow::Result<InstanceState>> {
         Box::pin(async move {
             let cluster = self.record(id).await?;
             let zone = |member: &ClusterMember| member.node.as_ref().map(NodeId::zone);
@@ -53,11 +53,11 @@ impl DrillRegion for LiveCluster {
         &'a self,
         id: &'a str,
         since: UnixMillis,
-    ) -> Boxed<'a, anyhow::Result<Vec<DrillEvent>>> {
+    ) -> BoxedFuture<'a, anyhow::Result<Vec<DrillEvent>>> {
         self.0.events(id, since)
     }
 
-    fn clean_up<'a>(&'a self, id: &'a str) -> Boxed<'a, anyhow::Result<()>> {
+    fn clean_up<'a>(&'a self, id: &'a str) -> BoxedFuture<'a, anyhow::Result<()>> {
         Box::pin(async move {
             for member in self.record(id).await?.members.keys() {
                 self.0.clean_up(member).await?;

@@ -5,14 +5,14 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use quorate_base::ZoneName;
-use quorate_drills::{Boxed, Fault, FaultTarget};
-use quorate_installation::control::{ZoneAction, ZoneRow, ask_control};
-use quorate_installation::layout::Layout;
+use quorate_drills::{BoxedFuture, Fault, FaultTarget};
+use quorate_installation::control_socket::{ZoneAction, ZoneRow, ask_control};
+use quorate_installation::layout::DataFolder;
 
 /// Injects faults into the zones of the `quorate up` that runs on a data folder.
 pub struct ZoneFaults {
     /// The data folder of the running `quorate up`.
-    pub layout: Layout,
+    pub layout: DataFolder,
 }
 
 impl ZoneFaults {
@@ -52,7 +52,7 @@ impl FaultTarget for ZoneFaults {
         fault: Fault,
         zone: &'a ZoneName,
         _instance: &'a str,
-    ) -> Boxed<'a, anyhow::Result<()>> {
+    ) -> BoxedFuture<'a, anyhow::Result<()>> {
         Box::pin(self.act(fault, zone))
     }
 
@@ -61,7 +61,7 @@ impl FaultTarget for ZoneFaults {
         fault: Fault,
         zone: &'a ZoneName,
         _instance: &'a str,
-    ) -> Boxed<'a, anyhow::Result<()>> {
+    ) -> BoxedFuture<'a, anyhow::Result<()>> {
         Box::pin(async move {
             let action = match fault {
                 Fault::KillZone | Fault::KillNode | Fault::KillEngine => {

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 
-use quorate_drills::{DrillGlobalTable, DrillTable, Reply};
-use quorate_installation::layout::Layout;
-use quorate_installation::links;
-use quorate_installation::reach::GatewayRegion;
-use quorate_oracle::convergence::Items;
+use quorate_drills::{CallOutcome, DrillGlobalTable, DrillTable};
+use quorate_installation::layout::DataFolder;
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::region_links;
+use quorate_oracle::convergence::RegionItems;
 
 use crate::drill::LiveTable;
 
@@ -20,7 +20,7 @@ pub struct LiveGlobalTable {
 
 impl LiveGlobalTable {
     /// Makes the table, and waits for its replicas.
-    pub async fn create(layout: &Layout) -> anyhow::Result<LiveGlobalTable> {
+    pub async fn create(layout: &DataFolder) -> anyhow::Result<LiveGlobalTable> {
         let names = layout
             .running()
             .context("no region runs here: start some with `quorate up`")?
@@ -71,20 +71,26 @@ impl DrillGlobalTable for LiveGlobalTable {
     }
 
     async fn set_cut(&self, is_cut: bool) -> anyhow::Result<()> {
-        for (from, to) in links::pairs(&self.regions) {
-            links::change(from, to.name(), |link| link.is_cut = is_cut).await?;
+        for (from, to) in region_links::pairs(&self.regions) {
+            region_links::change(from, to.name(), |link| link.is_cut = is_cut).await?;
         }
         Ok(())
     }
 
-    async fn write(&self, region: usize, client: u32, key: &str, value: Option<u64>) -> Reply {
+    async fn write(
+        &self,
+        region: usize,
+        client: u32,
+        key: &str,
+        value: Option<u64>,
+    ) -> CallOutcome {
         match value {
             Some(value) => self.replicas[region].put(client, key, value).await,
             None => self.replicas[region].delete(client, key).await,
         }
     }
 
-    async fn items(&self, region: usize) -> anyhow::Result<Items> {
+    async fn items(&self, region: usize) -> anyhow::Result<RegionItems> {
         Ok(self.replicas[region].items().await?.into_iter().collect())
     }
 }

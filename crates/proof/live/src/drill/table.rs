@@ -10,11 +10,11 @@ use rand::RngExt;
 use serde_json::{Value, json};
 
 use quorate_base::{RegionName, ZoneName};
-use quorate_drills::{Boxed, DrillTable, Freshness, Reply};
-use quorate_dynamodb::routing::{PartitionCalls, Routes};
-use quorate_installation::client::{ApiClient, Call, Connection};
-use quorate_installation::layout::Layout;
-use quorate_installation::reach::GatewayRegion;
+use quorate_drills::{BoxedFuture, CallOutcome, DrillTable, ReadConsistency};
+use quorate_dynamodb::routing::{PartitionClient, RoutingTable};
+use quorate_installation::client::{ApiCall, ApiClient, ApiConnection};
+use quorate_installation::layout::DataFolder;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_oracle::WriteId;
 
 /// Timeout for a DynamoDB call. It exceeds the time that the server spends finding a leader and waiting for a quorum.
@@ -28,16 +28,16 @@ const ROW: &str = "row-";
 /// A table that a drill makes in the region of a data folder.
 pub struct LiveTable {
     region: GatewayRegion,
-    calls: PartitionCalls,
+    calls: PartitionClient,
     api: ApiClient,
     name: String,
     /// Each client's idle API connection.
-    connections: Mutex<HashMap<u32, Connection>>,
+    connections: Mutex<HashMap<u32, ApiConnection>>,
 }
 
 impl LiveTable {
     /// Connects to the first region of the `quorate up` that runs on a data folder.
-    pub fn open(layout: &Layout) -> anyhow::Result<LiveTable> {
+    pub fn open(layout: &DataFolder) -> anyhow::Result<LiveTable> {
         LiveTable::named(layout, layout.pick_region(None)?, LiveTable::fresh_name())
     }
 
@@ -46,15 +46,15 @@ impl LiveTable {
     }
 
     pub(super) fn named(
-        layout: &Layout,
+        layout: &DataFolder,
         name: RegionName,
         table: String,
     ) -> anyhow::Result<LiveTable> {
         let api = ApiClient::of(layout, name)?;
         let region = GatewayRegion::follow(layout, &api.region)?;
-        let routes = Arc::new(Routes::new(region.remote.catalog().view().clone()));
+        let routes = Arc::new(RoutingTable::new(region.remote.catalog().view().clone()));
         Ok(LiveTable {
-            calls: PartitionCalls::new(region.caller.clone(), routes),
+            calls: PartitionClient::new(region.caller.clone(), routes),
             region,
             api,
             name: table,
@@ -93,7 +93,7 @@ impl LiveTable {
             Some(connection) if !connection.is_closed() => connection,
             _ => self.api.connect().await?,
         };
-        let call = Call::dynamodb(operation, body);
+        let call = ApiCall::dynamodb(operation, body);
         let (status, answer) = self.api.send(&mut connection, call).await?;
         let mut connections = self.connections.lock().expect("no holder panics");
         connections.insert(client, connection);
@@ -124,7 +124,7 @@ impl LiveTable {
             },
         });
         for operation in ["RegisterScalableTarget", "PutScalingPolicy"] {
-            self.api.call(Call::scaling(operation, &target)).await?;
+            self.api.call(ApiCall::scaling(operation, &target)).await?;
         }
         self.wait_active().await
     }
@@ -169,14 +169,14 @@ impl LiveTable {
         }
     }
 
-    async fn write(&self, client: u32, operation: &str, body: &Value) -> Reply {
+    async fn write(&self, client: u32, operation: &str, body: &Value) -> CallOutcome {
         match self.call(client, operation, body).await {
             Ok((status, answer)) => write_reply(status, &answer),
-            Err(e) => Reply::Unknown(format!("{e:#}")),
+            Err(e) => CallOutcome::Unknown(format!("{e:#}")),
         }
     }
 
-    pub(super) async fn delete(&self, client: u32, key: &str) -> Reply {
+    pub(super) async fn delete(&self, client: u32, key: &str) -> CallOutcome {
         let body = json!({"TableName": self.name, "Key": {"id": {"S": key}}});
         self.write(client, "DeleteItem", &body).await
     }
@@ -229,25 +229,25 @@ fn named(status: StatusCode, answer: &Value) -> String {
     format!("{} {code}", status.as_u16())
 }
 
-fn write_reply(status: StatusCode, answer: &Value) -> Reply {
+fn write_reply(status: StatusCode, answer: &Value) -> CallOutcome {
     let error = named(status, answer);
     if status.is_success() {
-        Reply::Done
+        CallOutcome::Done
     } else if error.ends_with("ConditionalCheckFailedException") {
-        Reply::Found(value_of(&answer["Item"]))
+        CallOutcome::Found(value_of(&answer["Item"]))
     } else if status.is_client_error() {
-        Reply::Failed(error)
+        CallOutcome::Failed(error)
     } else {
-        Reply::Unknown(error)
+        CallOutcome::Unknown(error)
     }
 }
 
 impl DrillTable for LiveTable {
-    fn create(&self) -> Boxed<'_, anyhow::Result<()>> {
+    fn create(&self) -> BoxedFuture<'_, anyhow::Result<()>> {
         Box::pin(self.make())
     }
 
-    fn leader_zone(&self) -> Boxed<'_, anyhow::Result<ZoneName>> {
+    fn leader_zone(&self) -> BoxedFuture<'_, anyhow::Result<ZoneName>> {
         Box::pin(async move {
             // This catalog read makes sure that the local view already has the table.
             self.region
@@ -269,7 +269,7 @@ impl DrillTable for LiveTable {
         })
     }
 
-    fn put<'a>(&'a self, client: u32, key: &'a str, value: u64) -> Boxed<'a, Reply> {
+    fn put<'a>(&'a self, client: u32, key: &'a str, value: u64) -> BoxedFuture<'a, CallOutcome> {
         Box::pin(async move { self.write(client, "PutItem", &self.item(key, value)).await })
     }
 
@@ -279,7 +279,7 @@ impl DrillTable for LiveTable {
         key: &'a str,
         expected: Option<u64>,
         value: u64,
-    ) -> Boxed<'a, Reply> {
+    ) -> BoxedFuture<'a, CallOutcome> {
         let mut body = self.item(key, value);
         body["ReturnValuesOnConditionCheckFailure"] = json!("ALL_OLD");
         match expected {
@@ -293,34 +293,39 @@ impl DrillTable for LiveTable {
         Box::pin(async move { self.write(client, "PutItem", &body).await })
     }
 
-    fn read<'a>(&'a self, client: u32, key: &'a str, freshness: Freshness) -> Boxed<'a, Reply> {
+    fn read<'a>(
+        &'a self,
+        client: u32,
+        key: &'a str,
+        freshness: ReadConsistency,
+    ) -> BoxedFuture<'a, CallOutcome> {
         Box::pin(async move {
             let body = json!({
                 "TableName": self.name,
                 "Key": {"id": {"S": key}},
-                "ConsistentRead": freshness == Freshness::Strong,
+                "ConsistentRead": freshness == ReadConsistency::Strong,
             });
             match self.call(client, "GetItem", &body).await {
                 Ok((status, answer)) if status.is_success() => {
-                    Reply::Found(value_of(&answer["Item"]))
+                    CallOutcome::Found(value_of(&answer["Item"]))
                 }
-                Ok((status, answer)) => Reply::Failed(named(status, &answer)),
-                Err(e) => Reply::Failed(format!("{e:#}")),
+                Ok((status, answer)) => CallOutcome::Failed(named(status, &answer)),
+                Err(e) => CallOutcome::Failed(format!("{e:#}")),
             }
         })
     }
 
-    fn append(&self, client: u32, id: WriteId) -> Boxed<'_, Reply> {
+    fn append(&self, client: u32, id: WriteId) -> BoxedFuture<'_, CallOutcome> {
         let mut body = self.item(&format!("{ROW}{}", id.0), id.0);
         body["ConditionExpression"] = json!("attribute_not_exists(id)");
         Box::pin(async move { self.write(client, "PutItem", &body).await })
     }
 
-    fn ledger(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
+    fn ledger(&self) -> BoxedFuture<'_, anyhow::Result<Vec<WriteId>>> {
         Box::pin(self.rows())
     }
 
-    fn remove(&self) -> Boxed<'_, anyhow::Result<()>> {
+    fn remove(&self) -> BoxedFuture<'_, anyhow::Result<()>> {
         Box::pin(async move {
             let table = json!({"TableName": self.name});
             self.api.dynamodb("DeleteTable", table).await.map(|_| ())

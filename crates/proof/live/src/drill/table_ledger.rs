@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use anyhow::bail;
 
 use quorate_drills::{
-    Boxed, DrillTable, Freshness, Ledger, Readable, Reader, Reply, Session, WriteEnd,
+    BoxedFuture, CallOutcome, DrillTable, ReadConsistency, ReadSession, ReadableLedger,
+    WriteLedger, WriteResult, WriteSession,
 };
 use quorate_oracle::WriteId;
 
@@ -20,7 +21,7 @@ static NEXT: AtomicU32 = AtomicU32::new(1 << 16);
 pub struct TableLedger {
     writes: Arc<LiveTable>,
     reads: Arc<LiveTable>,
-    freshness: Freshness,
+    freshness: ReadConsistency,
     prefix: String,
     client: u32,
 }
@@ -30,7 +31,7 @@ impl TableLedger {
     pub fn new(
         writes: &Arc<LiveTable>,
         reads: &Arc<LiveTable>,
-        freshness: Freshness,
+        freshness: ReadConsistency,
     ) -> TableLedger {
         let client = NEXT.fetch_add(1, Ordering::Relaxed);
         TableLedger {
@@ -54,12 +55,12 @@ impl TableLedger {
     }
 }
 
-impl Ledger for TableLedger {
-    fn connect(&self) -> Boxed<'_, anyhow::Result<Box<dyn Session>>> {
-        Box::pin(async move { Ok(self.with_own_connection() as Box<dyn Session>) })
+impl WriteLedger for TableLedger {
+    fn connect(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn WriteSession>>> {
+        Box::pin(async move { Ok(self.with_own_connection() as Box<dyn WriteSession>) })
     }
 
-    fn read_back(&self) -> Boxed<'_, anyhow::Result<Vec<WriteId>>> {
+    fn read_back(&self) -> BoxedFuture<'_, anyhow::Result<Vec<WriteId>>> {
         Box::pin(async move {
             let items = self.reads.items().await?.into_iter();
             let own = items.filter(|(key, _)| key.starts_with(&self.prefix));
@@ -68,23 +69,23 @@ impl Ledger for TableLedger {
     }
 }
 
-impl Readable for TableLedger {
-    fn reader(&self) -> Boxed<'_, anyhow::Result<Box<dyn Reader>>> {
-        Box::pin(async move { Ok(self.with_own_connection() as Box<dyn Reader>) })
+impl ReadableLedger for TableLedger {
+    fn reader(&self) -> BoxedFuture<'_, anyhow::Result<Box<dyn ReadSession>>> {
+        Box::pin(async move { Ok(self.with_own_connection() as Box<dyn ReadSession>) })
     }
 }
 
-impl Session for TableLedger {
-    fn write(&mut self, id: WriteId) -> Boxed<'_, WriteEnd> {
+impl WriteSession for TableLedger {
+    fn write(&mut self, id: WriteId) -> BoxedFuture<'_, WriteResult> {
         Box::pin(async move {
             let end = match self.writes.put(self.client, &self.key(id), id.0).await {
-                Reply::Done => WriteEnd::acknowledged(),
-                Reply::Failed(why) => WriteEnd::failed(why),
-                Reply::Unknown(why) => WriteEnd::unknown(why),
-                Reply::Found(_) => WriteEnd::failed(String::from("a condition failed")),
+                CallOutcome::Done => WriteResult::acknowledged(),
+                CallOutcome::Failed(why) => WriteResult::failed(why),
+                CallOutcome::Unknown(why) => WriteResult::unknown(why),
+                CallOutcome::Found(_) => WriteResult::failed(String::from("a condition failed")),
             };
             // The session stays usable after an error, since the table's client reconnects by itself.
-            WriteEnd {
+            WriteResult {
                 session_usable: true,
                 ..end
             }
@@ -92,12 +93,12 @@ impl Session for TableLedger {
     }
 }
 
-impl Reader for TableLedger {
-    fn has(&mut self, id: WriteId) -> Boxed<'_, anyhow::Result<bool>> {
+impl ReadSession for TableLedger {
+    fn has(&mut self, id: WriteId) -> BoxedFuture<'_, anyhow::Result<bool>> {
         Box::pin(async move {
             let key = self.key(id);
             match self.reads.read(self.client, &key, self.freshness).await {
-                Reply::Found(value) => Ok(value == Some(id.0)),
+                CallOutcome::Found(value) => Ok(value == Some(id.0)),
                 other => bail!("{other:?}"),
             }
         })

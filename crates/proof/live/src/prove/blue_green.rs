@@ -2,19 +2,19 @@
 
 use anyhow::{Context, ensure};
 
-use quorate_drills::Row;
-use quorate_rds::blue_green::Deployment;
+use quorate_drills::Scenario;
+use quorate_rds::blue_green::BlueGreenDeployment;
 use quorate_rds::offerings::family_of;
 use quorate_rds_api::deployment_status;
 
-use super::Prover;
-use super::planned::{add_proxy, ledger, trial};
-use super::service::instance;
-use super::stage::Stage;
+use super::ScenarioRunner;
+use super::planned_changes::{add_proxy, ledger, trial};
+use super::scenario_region::ScenarioRegion;
+use super::test_resources::instance;
 
 const BLUE: &str = "blue";
 
-pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
+pub(super) async fn run(prover: &ScenarioRunner, stage: &ScenarioRegion) -> anyhow::Result<()> {
     let api = stage.region.api();
     prover.print_progress("creating a blue/green deployment");
     create_blue(stage).await?;
@@ -38,7 +38,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     let id = stage
         .region
         .catalog()
-        .list::<Deployment>()
+        .list::<BlueGreenDeployment>()
         .await?
         .pop()
         .context("the deployment is not in the catalog")?
@@ -66,10 +66,10 @@ pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
         .await?;
         passes("SWITCHOVER_IN_PROGRESS", "SWITCHOVER_COMPLETED").await
     };
-    trial(prover, stage, Row::BlueGreen, ledger, switch_over).await
+    trial(prover, stage, Scenario::BlueGreen, ledger, switch_over).await
 }
 
-async fn create_blue(stage: &Stage) -> anyhow::Result<()> {
+async fn create_blue(stage: &ScenarioRegion) -> anyhow::Result<()> {
     let api = stage.region.api();
     let usual = instance(stage, stage.region.id()).await?.settings;
     let family = family_of(&usual.engine, &usual.engine_version);

@@ -4,17 +4,17 @@
 use anyhow::Context;
 
 use quorate_drills::{
-    DrillGlobalTable, Freshness, GlobalDrill, GlobalVerdict, Part, Row, RowReport, Trial,
-    run_global,
+    DrillGlobalTable, FaultTrial, GlobalDrill, GlobalVerdict, ProbeTarget, ReadConsistency,
+    Scenario, ScenarioReport, run_global,
 };
 
-use super::Prover;
-use super::stage::Stage;
+use super::ScenarioRunner;
+use super::scenario_region::ScenarioRegion;
 use crate::drill::{LiveGlobalTable, TableLedger};
 
 /// Runs the global table scenario of `quorate prove` in two regions, and reports its result.
-pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
-    let row = Row::GlobalTable;
+pub(super) async fn run(prover: &ScenarioRunner, stage: &ScenarioRegion) -> anyhow::Result<()> {
+    let row = Scenario::GlobalTable;
     let table = LiveGlobalTable::create(&stage.layout).await?;
     prover.print_progress("cutting the links while both regions write the same items");
     let drill = GlobalDrill {
@@ -27,10 +27,10 @@ pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     let replicas = table.replicas();
     let pairs = replicas.iter().zip(replicas.iter().rev());
     let parts = pairs.zip(table.regions()).map(|((writes, reads), name)| {
-        let ledger = TableLedger::new(writes, reads, Freshness::Eventual);
-        Part::new(&name, ledger, row.promise())
+        let ledger = TableLedger::new(writes, reads, ReadConsistency::Eventual);
+        ProbeTarget::new(&name, ledger, row.promise())
     });
-    let trial = Trial::begin(vec![(row, parts.collect())], prover.phase).await?;
+    let trial = FaultTrial::begin(vec![(row, parts.collect())], prover.phase).await?;
     let set_cut = async |is_cut, line| {
         prover.print_progress(line);
         table.set_cut(is_cut).await
@@ -43,20 +43,20 @@ pub(super) async fn run(prover: &Prover, stage: &Stage) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn add_conflicts(report: &mut RowReport, conflicts: &GlobalVerdict) {
+fn add_conflicts(report: &mut ScenarioReport, conflicts: &GlobalVerdict) {
     let met = &conflicts.convergence;
     match conflicts.agreed_after_ms {
         Some(ms) => report.notes.push(format!(
             "The lag includes the cut. In another cut both regions wrote the same {} items. They agreed on the latest writes {ms} ms after it.",
             met.winners.len()
         )),
-        None => report.broke(format!(
+        None => report.record_violation(format!(
             "After a cut the regions differ on {} items, and an older write won on {}.",
             met.differing.len(),
             met.outdated.len()
         )),
     }
     for (region, _) in conflicts.written.iter().filter(|(_, count)| **count == 0) {
-        report.broke(format!("{region} acknowledged no write during a cut."));
+        report.record_violation(format!("{region} acknowledged no write during a cut."));
     }
 }

@@ -3,19 +3,23 @@
 
 use anyhow::Context;
 
-use quorate_drills::Row;
+use quorate_drills::Scenario;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::global::GlobalCluster;
 
-use super::Prover;
-use super::planned::{ledger, trial};
-use super::stage::Stage;
+use super::ScenarioRunner;
+use super::planned_changes::{ledger, trial};
+use super::scenario_region::ScenarioRegion;
 use crate::drill::LiveRegion;
 
 const CLUSTER: &str = "aurora";
 const GLOBAL: (&str, &str) = ("GlobalClusterIdentifier", "world");
 
-pub(super) async fn run(prover: &Prover, stage: &Stage, second: &LiveRegion) -> anyhow::Result<()> {
+pub(super) async fn run(
+    prover: &ScenarioRunner,
+    stage: &ScenarioRegion,
+    second: &LiveRegion,
+) -> anyhow::Result<()> {
     let first = &stage.region;
     prover.print_progress("creating a global cluster");
     first.create_cluster(CLUSTER, 1).await?;
@@ -61,7 +65,7 @@ pub(super) async fn run(prover: &Prover, stage: &Stage, second: &LiveRegion) -> 
     trial(
         prover,
         stage,
-        Row::GlobalDatabase,
+        Scenario::GlobalDatabase,
         ledger(target).await?,
         switch_over,
     )

@@ -5,11 +5,11 @@
 mod blue_green;
 mod global;
 mod global_database;
-mod needs;
-mod planned;
-mod prover;
-mod service;
-mod stage;
-mod zones;
+mod planned_changes;
+mod prerequisites;
+mod scenario_region;
+mod scenario_runner;
+mod test_resources;
+mod zone_failures;
 
-pub use prover::Prover;
+pub use scenario_runner::ScenarioRunner;

@@ -2,11 +2,16 @@
 
 use super::*;
 
-use Action::{CompareAndSet, Put, Read};
-use Answer::{Done, Failed, Found as Saw, Unknown};
+use RegisterRequest::{CompareAndSet, Put, Read};
+use RegisterResponse::{Done, Failed, Found as Saw, Unknown};
 
-fn operation(start_us: u64, end_us: u64, action: Action, answer: Answer) -> Operation {
-    Operation {
+fn operation(
+    start_us: u64,
+    end_us: u64,
+    action: RegisterRequest,
+    answer: RegisterResponse,
+) -> RegisterOperation {
+    RegisterOperation {
         key: String::from("k"),
         client: 0,
         start_us,
@@ -16,15 +21,15 @@ fn operation(start_us: u64, end_us: u64, action: Action, answer: Answer) -> Oper
     }
 }
 
-fn check(history: &[(u64, u64, Action, Answer)]) -> LinearizabilityVerdict {
-    let history: Vec<Operation> = history
+fn check(history: &[(u64, u64, RegisterRequest, RegisterResponse)]) -> LinearizabilityVerdict {
+    let history: Vec<RegisterOperation> = history
         .iter()
         .map(|(start, end, action, answer)| operation(*start, *end, *action, *answer))
         .collect();
     check_linearizability(&history)
 }
 
-fn swap(expected: Option<u64>, value: u64) -> Action {
+fn swap(expected: Option<u64>, value: u64) -> RegisterRequest {
     CompareAndSet { expected, value }
 }
 
@@ -160,7 +165,7 @@ fn keys_are_checked_by_themselves() {
         operation(0, 1, Put(1), Done),
         operation(2, 3, Read, Saw(Some(1))),
     ];
-    history.push(Operation {
+    history.push(RegisterOperation {
         key: String::from("other"),
         ..operation(2, 3, Read, Saw(Some(1)))
     });
@@ -218,6 +223,6 @@ fn a_long_history_of_a_real_register_is_kept_until_one_read_is_old() {
 fn operations_go_through_json() {
     let history = [operation(0, 1, swap(None, 2), Saw(Some(3)))];
     let text = serde_json::to_string(&history).unwrap();
-    let read: Vec<Operation> = serde_json::from_str(&text).unwrap();
+    let read: Vec<RegisterOperation> = serde_json::from_str(&text).unwrap();
     assert_eq!(read, history);
 }

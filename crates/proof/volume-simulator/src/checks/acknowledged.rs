@@ -3,24 +3,25 @@
 //! This is what fences writers: an older writer may be told late that four copies have a record, but only of a record that they
 //! had before a recovery fenced them, and such a record lies at or below the truncation point of each later recovery.
 
-use quorate_volume::protocol::{Cut, CutHistory, VolumeEpoch};
+use quorate_volume::protocol::{LogTruncation, TruncationHistory, VolumeEpoch};
 
-use super::Breach;
-use crate::ledger::Acknowledged;
+use super::InvariantViolation;
+use crate::ground_truth::WriterAcknowledgement;
 
 /// Checks that no recovery lost an acknowledged write. `decided` holds each recovery's epoch, with the log truncations that it
 /// decided on.
 pub(crate) fn acknowledged_is_kept<'a>(
-    acknowledged: Acknowledged,
-    decided: impl IntoIterator<Item = (&'a VolumeEpoch, &'a CutHistory)>,
-) -> Result<(), Breach> {
+    acknowledged: WriterAcknowledgement,
+    decided: impl IntoIterator<Item = (&'a VolumeEpoch, &'a TruncationHistory)>,
+) -> Result<(), InvariantViolation> {
     let later = decided
         .into_iter()
         .filter(|(e, _)| **e > acknowledged.epoch);
     for (recovery, history) in later {
-        let is_over = |cut: &&Cut| cut.epoch > acknowledged.epoch && cut.at < acknowledged.lsn;
+        let is_over =
+            |cut: &&LogTruncation| cut.epoch > acknowledged.epoch && cut.at < acknowledged.lsn;
         if let Some(cut) = history.cuts().iter().find(is_over) {
-            return Err(Breach::Lost {
+            return Err(InvariantViolation::Lost {
                 writer: acknowledged.epoch,
                 acknowledged: acknowledged.lsn,
                 recovery: *recovery,
@@ -37,19 +38,21 @@ mod tests {
 
     use super::*;
 
-    fn history(cuts: &[(u64, u64)]) -> CutHistory {
-        let cut = |(epoch, at): &(u64, u64)| Cut {
+    fn history(cuts: &[(u64, u64)]) -> TruncationHistory {
+        let cut = |(epoch, at): &(u64, u64)| LogTruncation {
             epoch: VolumeEpoch(*epoch),
             at: Lsn(*at),
             start: Lsn(at + 1),
         };
         cuts.iter()
-            .fold(CutHistory::default(), |history, of| history.with(cut(of)))
+            .fold(TruncationHistory::default(), |history, of| {
+                history.with(cut(of))
+            })
     }
 
     #[test]
     fn a_cut_below_an_acknowledgement_of_an_older_writer_is_seen() {
-        let of_first = Acknowledged {
+        let of_first = WriterAcknowledgement {
             epoch: VolumeEpoch(1),
             lsn: Lsn(50),
         };

@@ -1,20 +1,20 @@
 //! Checkers of the Aurora volume protocol's guarantees, one in each file.
 
 mod acknowledged;
-mod copy;
-mod line;
 mod pages;
+mod recovery_history;
+mod segment_invariants;
 
 use quorate_volume::protocol::{Lsn, VolumeEpoch};
 
 pub(crate) use acknowledged::acknowledged_is_kept;
-pub(crate) use copy::copy_is_intact;
-pub(crate) use line::{line_is_kept, log_is_complete};
 pub(crate) use pages::page_is_right;
+pub(crate) use recovery_history::{log_is_complete, truncations_are_kept};
+pub(crate) use segment_invariants::copy_is_intact;
 
 /// A violated guarantee.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Breach {
+pub enum InvariantViolation {
     /// A recovery truncated records that a writer of an older epoch acknowledged, before or afterwards.
     Lost {
         /// The epoch of the writer that had acknowledged the lost records.

@@ -1,24 +1,24 @@
 //! A page that was read equals the result of replaying its records.
 
 use bytes::Bytes;
-use quorate_volume::protocol::{CutHistory, Lsn, PageId};
+use quorate_volume::protocol::{Lsn, PageId, TruncationHistory};
 
-use super::Breach;
-use crate::ledger::Ledger;
+use super::InvariantViolation;
+use crate::ground_truth::GroundTruth;
 
 /// Checks a page's content against the expected state at LSN `at`, given the log truncations in `history`.
 pub(crate) fn page_is_right(
-    ledger: &Ledger,
+    ledger: &GroundTruth,
     page: PageId,
-    history: &CutHistory,
+    history: &TruncationHistory,
     at: Lsn,
     read: &Bytes,
-) -> Result<(), Breach> {
+) -> Result<(), InvariantViolation> {
     let expected = ledger.page(page, history, at);
     if expected == *read {
         return Ok(());
     }
-    Err(Breach::WrongPage(format!(
+    Err(InvariantViolation::WrongPage(format!(
         "page {page} at {at} by {history:?}: {expected:?} expected, {read:?} read"
     )))
 }
@@ -26,14 +26,15 @@ pub(crate) fn page_is_right(
 #[cfg(test)]
 mod tests {
     use quorate_volume::protocol::{
-        Change, Cut, GroupIndex, Record, RecordHeader, Span, VolumeEpoch,
+        ChangedByteRange, GroupIndex, LogTruncation, PageChange, RecordHeader, RedoRecord,
+        VolumeEpoch,
     };
 
     use super::*;
 
     #[test]
     fn a_lost_a_void_and_a_later_change_are_seen() {
-        let mut ledger = Ledger::default();
+        let mut ledger = GroundTruth::default();
         for (lsn, epoch, offset) in [(1, 1, 0), (2, 1, 1), (100, 2, 2)] {
             let header = RecordHeader {
                 lsn: Lsn(lsn),
@@ -42,24 +43,24 @@ mod tests {
                 consistency_point: true,
             };
             let bytes = Bytes::from_static(b"x");
-            let record = Record {
+            let record = RedoRecord {
                 header,
                 page: PageId(0),
-                change: Change::Spans(vec![Span { offset, bytes }]),
+                change: PageChange::Spans(vec![ChangedByteRange { offset, bytes }]),
             };
             assert!(ledger.make(GroupIndex(0), record.clone()));
         }
-        let cut = |epoch, at, start| Cut {
+        let cut = |epoch, at, start| LogTruncation {
             epoch: VolumeEpoch(epoch),
             at: Lsn(at),
             start: Lsn(start),
         };
-        let history = CutHistory::default()
+        let history = TruncationHistory::default()
             .with(cut(1, 0, 1))
             .with(cut(2, 1, 100));
         let check = |at, head: &[u8]| {
             let mut bytes = head.to_vec();
-            bytes.resize(crate::live::PAGE_BYTES, 0);
+            bytes.resize(crate::running_segment::PAGE_BYTES, 0);
             page_is_right(&ledger, PageId(0), &history, Lsn(at), &bytes.into()).is_ok()
         };
         assert!(check(1, b"x"));

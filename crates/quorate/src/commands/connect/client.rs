@@ -10,9 +10,9 @@ use std::process::Command;
 use anyhow::{Context, bail};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 
-use quorate_region::Identity;
+use quorate_region::ProcessIdentity;
 
-use super::target::Target;
+use super::target::ConnectTarget;
 use crate::cli::ConnectArgs;
 use crate::commands::env::gateway_of;
 
@@ -20,7 +20,7 @@ use crate::commands::env::gateway_of;
 pub(crate) async fn connect(args: ConnectArgs) -> anyhow::Result<()> {
     let layout = args.data.layout()?;
     let (api, _) = gateway_of(&layout, layout.pick_region(args.region)?).await?;
-    let target = Target::find(&api, &args.id, args.reader).await?;
+    let target = ConnectTarget::find(&api, &args.id, args.reader).await?;
     let password = target
         .password(&api)
         .await
@@ -28,7 +28,7 @@ pub(crate) async fn connect(args: ConnectArgs) -> anyhow::Result<()> {
     // Pass the CA certificate in a memory file, which the client inherits, so that nothing needs cleaning up.
     let mut authority = File::from(memfd_create("ca.pem", MFdFlags::empty())?);
     authority.write_all(
-        Identity::load(&layout.own_identity(&api.region)?)?
+        ProcessIdentity::load(&layout.own_identity(&api.region)?)?
             .root_pem()
             .as_bytes(),
     )?;
@@ -60,11 +60,11 @@ fn program(names: &[&str], package: &str) -> anyhow::Result<PathBuf> {
     })
 }
 
-fn database(target: &Target) -> Option<String> {
+fn database(target: &ConnectTarget) -> Option<String> {
     target.member("DBName").or(target.member("DatabaseName"))
 }
 
-fn psql(target: &Target, ca: &str, password: Option<String>) -> anyhow::Result<Command> {
+fn psql(target: &ConnectTarget, ca: &str, password: Option<String>) -> anyhow::Result<Command> {
     let mut command = Command::new(program(&["psql"], "postgresql-client")?);
     command
         // Unset `PGHOSTADDR` and `PGSERVICE`, which would send `psql` to another server.
@@ -81,7 +81,7 @@ fn psql(target: &Target, ca: &str, password: Option<String>) -> anyhow::Result<C
     Ok(command)
 }
 
-fn mysql(target: &Target, ca: &str, password: Option<String>) -> anyhow::Result<Command> {
+fn mysql(target: &ConnectTarget, ca: &str, password: Option<String>) -> anyhow::Result<Command> {
     let program = program(&["mariadb", "mysql"], "mariadb-client")?;
     let verifies = if program.ends_with("mariadb") {
         "--ssl-verify-server-cert"
@@ -112,7 +112,7 @@ fn mysql(target: &Target, ca: &str, password: Option<String>) -> anyhow::Result<
     Ok(command)
 }
 
-fn redis_cli(target: &Target, ca: &str) -> anyhow::Result<Command> {
+fn redis_cli(target: &ConnectTarget, ca: &str) -> anyhow::Result<Command> {
     let mut command = Command::new(program(&["redis-cli", "valkey-cli"], "redis-tools")?);
     command.args(["-c", "-h", &target.host, "-p", &target.port]);
     if target.is("TransitEncryptionEnabled") || target.member("ServerlessCacheName").is_some() {

@@ -3,11 +3,11 @@
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
-use quorate_installation::client::{ApiClient, Call, Refusal};
+use quorate_installation::client::{ApiCall, ApiClient, ApiRefusal};
 use quorate_wire::client::{at, from_xml, text};
 
 /// A kind of resource that `connect` supports, and where its Describe response has the endpoints.
-struct Kind {
+struct ConnectableKind {
     prefix: &'static str,
     /// The resource's name in the API, such as `DBInstance`, whose action is `DescribeDBInstances`.
     noun: &'static str,
@@ -18,37 +18,37 @@ struct Kind {
 }
 
 #[rustfmt::skip]
-const KINDS: [Kind; 5] = [
-    Kind { prefix: "db", noun: "DBInstance", id: "DBInstanceIdentifier", writer: &["Endpoint"], reader: &[] },
-    Kind { prefix: "cluster", noun: "DBCluster", id: "DBClusterIdentifier", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
-    Kind {
+const KINDS: [ConnectableKind; 5] = [
+    ConnectableKind { prefix: "db", noun: "DBInstance", id: "DBInstanceIdentifier", writer: &["Endpoint"], reader: &[] },
+    ConnectableKind { prefix: "cluster", noun: "DBCluster", id: "DBClusterIdentifier", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
+    ConnectableKind {
         prefix: "cache", noun: "ReplicationGroup", id: "ReplicationGroupId",
         writer: &["ConfigurationEndpoint", "NodeGroups.PrimaryEndpoint"], reader: &["NodeGroups.ReaderEndpoint"],
     },
-    Kind { prefix: "cache", noun: "CacheCluster", id: "CacheClusterId", writer: &["ConfigurationEndpoint", "CacheNodes.Endpoint"], reader: &[] },
-    Kind { prefix: "cache", noun: "ServerlessCache", id: "ServerlessCacheName", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
+    ConnectableKind { prefix: "cache", noun: "CacheCluster", id: "CacheClusterId", writer: &["ConfigurationEndpoint", "CacheNodes.Endpoint"], reader: &[] },
+    ConnectableKind { prefix: "cache", noun: "ServerlessCache", id: "ServerlessCacheName", writer: &["Endpoint"], reader: &["ReaderEndpoint"] },
 ];
 
 /// The database or cache that `connect` opens: its Describe response, and the chosen endpoint.
-pub(super) struct Target {
+pub(super) struct ConnectTarget {
     described: Value,
     pub(super) host: String,
     pub(super) port: String,
 }
 
-impl Kind {
+impl ConnectableKind {
     async fn describe(&self, api: &ApiClient, id: &str) -> anyhow::Result<Option<Value>> {
         let action = format!("Describe{}s", self.noun);
         let mut parameters = vec![(self.id, id)];
         parameters.extend((self.noun == "CacheCluster").then_some(("ShowCacheNodeInfo", "true")));
         let call = if self.prefix == "cache" {
-            Call::caches
+            ApiCall::caches
         } else {
-            Call::rds
+            ApiCall::rds
         };
         // A name that is valid in one service may be invalid in another, so treat that error as not found.
         let is_absent =
-            |it: &Refusal| it.code.contains("NotFound") || it.code == "InvalidParameterValue";
+            |it: &ApiRefusal| it.code.contains("NotFound") || it.code == "InvalidParameterValue";
         let answer = match api.call(call(&action, &parameters)).await {
             Err(error) if error.downcast_ref().is_some_and(is_absent) => return Ok(None),
             answer => from_xml(str::from_utf8(&answer?)?)?,
@@ -59,12 +59,12 @@ impl Kind {
     }
 }
 
-impl Target {
+impl ConnectTarget {
     pub(super) async fn find(
         api: &ApiClient,
         name: &str,
         wants_reader: bool,
-    ) -> anyhow::Result<Target> {
+    ) -> anyhow::Result<ConnectTarget> {
         let (prefix, id) = name.split_once(':').unwrap_or(("", name));
         ensure!(!id.is_empty(), "the name is empty");
         let mut found = Vec::new();
@@ -107,7 +107,7 @@ impl Target {
             Value::String(host) => (host.clone(), text(&described, "Port")),
             endpoint => (text(endpoint, "Address"), text(endpoint, "Port")),
         };
-        Ok(Target {
+        Ok(ConnectTarget {
             described,
             host,
             port,
@@ -127,7 +127,8 @@ impl Target {
     /// source.
     pub(super) async fn password(&self, api: &ApiClient) -> anyhow::Result<Option<String>> {
         if let Some(arn) = self.member("MasterUserSecret.SecretArn") {
-            let answer: Value = serde_json::from_slice(&api.call(Call::secret_value(&arn)).await?)?;
+            let answer: Value =
+                serde_json::from_slice(&api.call(ApiCall::secret_value(&arn)).await?)?;
             return Ok(Some(text(
                 &serde_json::from_str(&text(&answer, "SecretString"))?,
                 "password",
@@ -143,7 +144,14 @@ impl Target {
             .map(|id| format!("cluster:{id}"))
             .or(source.map(|id| format!("db:{id}")))
         {
-            Some(holder) => Box::pin(Target::find(api, &holder, false).await?.password(api)).await,
+            Some(holder) => {
+                Box::pin(
+                    ConnectTarget::find(api, &holder, false)
+                        .await?
+                        .password(api),
+                )
+                .await
+            }
             None => Ok(None),
         }
     }

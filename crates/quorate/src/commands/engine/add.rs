@@ -6,17 +6,17 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
 
-use quorate_engines::{AddedEngine, GrowingRoot};
-use quorate_images::{Image, Progress, Registry, open_archive, pull, unpack};
+use quorate_engines::{AddedEngineVersion, StagedRootfs};
+use quorate_images::{Image, PullProgress, RegistrySettings, open_archive, pull, unpack};
 use quorate_installation::config::Config;
-use quorate_installation::layout::Layout;
+use quorate_installation::layout::DataFolder;
 use quorate_installation::region_setup::make_open_folder;
 
 use super::open;
-use super::trial::{Limits, try_root};
-use crate::cli::AddArgs;
-use crate::engines::{Found, HostEngines};
-use crate::table::say;
+use super::test_run::{EngineLimitations, try_root};
+use crate::cli::EngineAddArgs;
+use crate::engines::{DiscoveredEngine, HostEngines};
+use crate::output::say;
 
 /// The interval between updates of an image layer's download progress on a terminal.
 const SHOW_EVERY: Duration = Duration::from_millis(200);
@@ -24,11 +24,11 @@ const SHOW_EVERY: Duration = Duration::from_millis(200);
 const DIGEST_LENGTH: usize = 16;
 
 /// Adds the engines found in a registry's image, an image file, or a root file system.
-pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
+pub(super) async fn add(args: EngineAddArgs) -> anyhow::Result<()> {
     let config = Config::load(args.host.config.as_deref())?;
     let (layout, engines) = open(&args.host, &config)?;
     make_open_folder(layout.root())?;
-    let adding = Adding {
+    let adding = EngineInstaller {
         layout: &layout,
         engines: &engines,
         tries: !args.no_trial,
@@ -36,11 +36,11 @@ pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
     let mut progress = ProgressDisplay::default();
     match (args.image, args.archive, args.root) {
         (Some(name), _, _) => {
-            let registry = Registry {
+            let registry = RegistrySettings {
                 short_names: args.registry.unwrap_or(config.image_registry),
                 login: args.user.map(login).transpose()?,
             };
-            let growing = engines.store.grow()?;
+            let growing = engines.store.begin_staging()?;
             let image = pull(&registry, &name, growing.folder(), &mut |at| {
                 progress.show(at)
             })
@@ -50,7 +50,7 @@ pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
         (None, Some(file), _) => {
             let image = open_archive(&file)?;
             adding
-                .add_image(engines.store.grow()?, &image, &mut progress)
+                .add_image(engines.store.begin_staging()?, &image, &mut progress)
                 .await
         }
         (None, None, Some(root)) => adding.add_root(&root).await,
@@ -66,14 +66,14 @@ fn login(user: String) -> anyhow::Result<(String, String)> {
 }
 
 /// The context of one `quorate engine add` command.
-struct Adding<'a> {
-    layout: &'a Layout,
+struct EngineInstaller<'a> {
+    layout: &'a DataFolder,
     engines: &'a HostEngines,
     /// Whether database engines are started and replicated as a test before they are added.
     tries: bool,
 }
 
-impl Adding<'_> {
+impl EngineInstaller<'_> {
     async fn add_root(&self, folder: &Path) -> anyhow::Result<()> {
         let root = folder
             .canonicalize()
@@ -90,7 +90,7 @@ impl Adding<'_> {
             root.display()
         );
         // Take the lock, because all trial runs of engines share one folder.
-        let _lock = self.engines.store.grow()?;
+        let _lock = self.engines.store.begin_staging()?;
         let limits = self.try_out(&root).await?;
         self.note(found, &limits, &root, None)
     }
@@ -98,7 +98,7 @@ impl Adding<'_> {
     /// Unpacks a container image and keeps it, if there is an engine in it that works.
     async fn add_image(
         &self,
-        growing: GrowingRoot,
+        growing: StagedRootfs,
         image: &Image,
         progress: &mut ProgressDisplay,
     ) -> anyhow::Result<()> {
@@ -120,9 +120,9 @@ impl Adding<'_> {
         self.note(found, &limits, &kept, Some(&from))
     }
 
-    async fn try_out(&self, root: &Path) -> anyhow::Result<Limits> {
+    async fn try_out(&self, root: &Path) -> anyhow::Result<EngineLimitations> {
         if !self.tries {
-            return Ok(Limits::new());
+            return Ok(EngineLimitations::new());
         }
         try_root(
             self.layout,
@@ -134,13 +134,13 @@ impl Adding<'_> {
 
     fn note(
         &self,
-        found: Vec<Found>,
-        limits: &Limits,
+        found: Vec<DiscoveredEngine>,
+        limits: &EngineLimitations,
         root: &Path,
         image: Option<&str>,
     ) -> anyhow::Result<()> {
         for engine in found {
-            let added = AddedEngine {
+            let added = AddedEngineVersion {
                 engine: engine.engine.to_owned(),
                 version: engine.version,
                 root: PathBuf::from(root),
@@ -158,7 +158,7 @@ impl Adding<'_> {
 }
 
 /// Finds the usable engines in a root file system, and reports why each other server is unusable.
-fn find(engines: &HostEngines, root: &Path) -> anyhow::Result<Vec<Found>> {
+fn find(engines: &HostEngines, root: &Path) -> anyhow::Result<Vec<DiscoveredEngine>> {
     let root = engines.root(root.to_path_buf());
     let found = engines.in_root(&root)?;
     let skipped = HostEngines::skipped_in(&root)?;
@@ -180,11 +180,11 @@ struct ProgressDisplay {
 }
 
 impl ProgressDisplay {
-    fn show(&mut self, at: Progress) {
+    fn show(&mut self, at: PullProgress) {
         let mut out = stderr();
         // Ignore write errors: the output may be closed.
         let _ = match at {
-            Progress::Fetched {
+            PullProgress::Fetched {
                 layer,
                 of,
                 bytes,
@@ -206,7 +206,9 @@ impl ProgressDisplay {
                     "fetched layer {layer} of {of}: {bytes} of {size} MiB{end}"
                 )
             }
-            Progress::Unpacking { layer, of } => writeln!(out, "unpacking layer {layer} of {of}"),
+            PullProgress::Unpacking { layer, of } => {
+                writeln!(out, "unpacking layer {layer} of {of}")
+            }
         };
     }
 }

@@ -8,11 +8,11 @@ use quorate_installation::config::Config;
 
 use super::open;
 use crate::cli::EngineOptions;
-use crate::table::{print_json, print_table};
+use crate::output::{print_json, print_table};
 
 /// One row of `quorate engine list`: an engine that this host can run.
 #[derive(Debug, Serialize)]
-struct Row {
+struct EngineRow {
     engine: &'static str,
     version: String,
     /// The engine's location: a folder of the host, or the root file system that was added.
@@ -26,10 +26,10 @@ struct Row {
 pub(super) fn list(host: &EngineOptions, json: bool) -> anyhow::Result<()> {
     let (_, engines) = open(host, &Config::load(host.config.as_deref())?)?;
     let added = &engines.known;
-    let rows: Vec<Row> = engines
+    let rows: Vec<EngineRow> = engines
         .all(added)?
         .into_iter()
-        .map(|found| Row {
+        .map(|found| EngineRow {
             engine: found.engine,
             image: found.entry(added).and_then(|entry| entry.image.clone()),
             added: found.root.is_some(),
@@ -40,7 +40,7 @@ pub(super) fn list(host: &EngineOptions, json: bool) -> anyhow::Result<()> {
     if json {
         return print_json(&rows);
     }
-    let line = |row: &Row| {
+    let line = |row: &EngineRow| {
         let source = match (&row.image, row.added) {
             (Some(image), _) => image.clone(),
             (None, true) => String::from("root"),

@@ -3,11 +3,11 @@
 mod add;
 mod list;
 mod remove;
-mod trial;
+mod test_run;
 
-use quorate_engines::{EngineAccount, EngineStore};
+use quorate_engines::{EngineAccount, EngineVersionStore};
 use quorate_installation::config::Config;
-use quorate_installation::layout::Layout;
+use quorate_installation::layout::DataFolder;
 
 use crate::cli::{EngineArgs, EngineCommand, EngineOptions};
 use crate::engines::HostEngines;
@@ -26,10 +26,10 @@ pub(crate) async fn engine(args: EngineArgs) -> anyhow::Result<()> {
 }
 
 /// Opens the host's data folder, and loads the engine versions that are available on the host.
-fn open(host: &EngineOptions, config: &Config) -> anyhow::Result<(Layout, HostEngines)> {
+fn open(host: &EngineOptions, config: &Config) -> anyhow::Result<(DataFolder, HostEngines)> {
     let layout = host.data.layout()?;
     let account = EngineAccount::resolve(Some(&config.engine_account))?;
-    let store = EngineStore::new(layout.engines());
+    let store = EngineVersionStore::new(layout.engines());
     let known = store.list()?;
     let engines = HostEngines::new(config, account, store, known);
     Ok((layout, engines))

@@ -6,17 +6,17 @@ use anyhow::{Context, ensure};
 
 use quorate_base::RegionName;
 use quorate_elasticache::model::Cache;
-use quorate_engines::AddedEngine;
+use quorate_engines::AddedEngineVersion;
 use quorate_installation::config::Config;
-use quorate_installation::layout::Layout;
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::layout::DataFolder;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, reported_name};
-use quorate_rds::offerings::{Program, program_version};
+use quorate_rds::offerings::{EngineProgram, program_version};
 
 use super::open;
-use crate::cli::{AddedName, EngineOptions};
-use crate::table::say;
+use crate::cli::{EngineNameAndVersion, EngineOptions};
+use crate::output::say;
 
 /// The timeout for listing a region's resources.
 const ANSWER_WAIT: Duration = Duration::from_secs(10);
@@ -24,15 +24,15 @@ const ANSWER_WAIT: Duration = Duration::from_secs(10);
 /// Removes an engine that was added.
 pub(super) async fn remove(
     host: &EngineOptions,
-    engine: &AddedName,
+    engine: &EngineNameAndVersion,
     force: bool,
 ) -> anyhow::Result<()> {
-    let AddedName {
+    let EngineNameAndVersion {
         engine: name,
         version,
     } = engine;
     let (layout, engines) = open(host, &Config::load(host.config.as_deref())?)?;
-    let is_it = |one: &&AddedEngine| (&one.engine, &one.version) == (name, version);
+    let is_it = |one: &&AddedEngineVersion| (&one.engine, &one.version) == (name, version);
     let added = match engines.known.iter().find(is_it) {
         Some(added) => Some(added),
         // The engine's version may have changed since it was added, so search by its present version.
@@ -72,14 +72,14 @@ pub(super) async fn remove(
 
 /// The resources that run this engine version on this host.
 async fn users(
-    layout: &Layout,
+    layout: &DataFolder,
     region: &RegionName,
-    engine: &AddedName,
+    engine: &EngineNameAndVersion,
 ) -> anyhow::Result<Vec<String>> {
     let catalog = GatewayRegion::follow(layout, region)?.remote.catalog();
     let here = layout.nodes(region);
     let is_it = |recorded: &str| {
-        let program = Program::of_version(recorded).name();
+        let program = EngineProgram::of_version(recorded).name();
         (program, program_version(recorded)) == (&engine.engine, &engine.version)
     };
     let mut users = Vec::new();

@@ -5,34 +5,35 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 
 use quorate_base::NodeId;
-use quorate_control::{DIRECTORY_ID, NodeRecord, Session, Txn, retry};
-use quorate_installation::host::{Inviter, host_config};
-use quorate_installation::layout::Layout;
-use quorate_installation::patience::patiently;
-use quorate_installation::reach::GatewayRegion;
+use quorate_control::{DIRECTORY_ID, NodeRecord, NodeSession, Txn, retry};
+use quorate_installation::host::{InvitationIssuer, host_config};
+use quorate_installation::layout::DataFolder;
+use quorate_installation::quorum_retry::retry_until_quorum;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_installation::region_setup::{load_ca, load_map, save_map};
 use quorate_recovery::{open_ca, read_key};
 use quorate_region::{
-    CertificateAuthority, Directory, Identity, KnownDirectory, NodeInfo, PeerRole, RegionMap,
+    CachedNodeDirectory, CertificateAuthority, NodeDirectory, NodeInfo, PeerRole, ProcessIdentity,
+    RegionMap,
 };
 
-use crate::cli::{AdminOptions, ProcessOption};
+use crate::cli::{RegionAdminOptions, TokenHolderOption};
 use crate::commands::host::host_command;
-use crate::table::say;
+use crate::output::say;
 
 /// The data folder from which a region's tokens are issued.
 pub(super) struct AdminFolder {
-    layout: Layout,
+    layout: DataFolder,
     pub(super) map: RegionMap,
 }
 
 impl AdminFolder {
-    pub(super) fn open(options: &AdminOptions) -> anyhow::Result<AdminFolder> {
+    pub(super) fn open(options: &RegionAdminOptions) -> anyhow::Result<AdminFolder> {
         let layout = options.data.layout()?;
         let region = layout.pick_region(options.region.clone())?;
         let map = match host_config(&layout) {
             Some(_) if !layout.region_map(&region).exists() => {
-                Identity::load(&layout.gateway_identity(&region))?.map
+                ProcessIdentity::load(&layout.gateway_identity(&region))?.map
             }
             _ => load_map(&layout, &region)?,
         };
@@ -42,7 +43,7 @@ impl AdminFolder {
     /// Opens the data folder as `open` does, and connects to the running region. Fetches changes of nodes that other hosts have
     /// made.
     pub(super) async fn connect(
-        options: &AdminOptions,
+        options: &RegionAdminOptions,
     ) -> anyhow::Result<(AdminFolder, GatewayRegion)> {
         let mut admin = AdminFolder::open(options)?;
         let region = admin.reach()?;
@@ -50,7 +51,7 @@ impl AdminFolder {
             return Ok((admin, region));
         }
         let catalog = region.remote.catalog();
-        let directory = patiently(|| catalog.read::<Directory>(DIRECTORY_ID)).await?;
+        let directory = retry_until_quorum(|| catalog.read::<NodeDirectory>(DIRECTORY_ID)).await?;
         let directory = directory.map(|stored| stored.record).unwrap_or_default();
         let nodes = &mut admin.map.nodes;
         nodes.retain(|node| {
@@ -86,7 +87,7 @@ impl AdminFolder {
     }
 
     /// Refuses all tokens of a node, and of the gateway on its host.
-    pub(super) fn refuse_host(&self, directory: &mut Directory, node: &NodeId) {
+    pub(super) fn refuse_host(&self, directory: &mut NodeDirectory, node: &NodeId) {
         for role in self.with_gateway(&PeerRole::Node(node.clone())) {
             directory.refuse(&role, 1);
         }
@@ -106,7 +107,7 @@ impl AdminFolder {
     pub(super) async fn place(&self, node: &NodeInfo, out: &Path) -> anyhow::Result<()> {
         let ca = self.ca().await?;
         let region = self.reach()?;
-        let place = |directory: &mut Directory| {
+        let place = |directory: &mut NodeDirectory| {
             directory.nodes.insert(node.id.clone(), node.address);
             self.refuse_host(directory, &node.id);
             directory.clone()
@@ -120,7 +121,7 @@ impl AdminFolder {
     pub(super) fn write_token(
         &self,
         ca: &CertificateAuthority,
-        directory: &Directory,
+        directory: &NodeDirectory,
         role: PeerRole,
         out: &Path,
     ) -> anyhow::Result<()> {
@@ -130,16 +131,19 @@ impl AdminFolder {
         };
         let Some((node, config)) = node.zip(host_config(&self.layout)) else {
             let generation = directory.generations(&role.certificate_name()).issued;
-            return hand_out(&Identity::issue(ca, &self.map, role, generation)?, out);
+            return write_token_file(
+                &ProcessIdentity::issue(ca, &self.map, role, generation)?,
+                out,
+            );
         };
-        let inviter = Inviter {
+        let inviter = InvitationIssuer {
             ca,
             map: &self.map,
             directory,
             config: Some(&config),
             floating_addresses: &[],
         };
-        hand_out(&inviter.invite(node)?.into_token(), out)?;
+        write_token_file(&inviter.invite(node)?.into_token(), out)?;
         say(&format!(
             "Run this there: {} < {}",
             host_command(&self.layout, " --join"),
@@ -149,7 +153,7 @@ impl AdminFolder {
     }
 
     /// The node, gateway or linked region that the options name. A node must belong to this region.
-    pub(super) fn role(&self, of: ProcessOption) -> anyhow::Result<PeerRole> {
+    pub(super) fn role(&self, of: TokenHolderOption) -> anyhow::Result<PeerRole> {
         if let Some(node) = of.node {
             self.map
                 .node(&node)
@@ -164,8 +168,8 @@ impl AdminFolder {
     }
 
     /// This folder's cached copy of the region's directory of node addresses and token revocations.
-    pub(super) fn directory(&self) -> anyhow::Result<Directory> {
-        let known = KnownDirectory::default();
+    pub(super) fn directory(&self) -> anyhow::Result<NodeDirectory> {
+        let known = CachedNodeDirectory::default();
         known.keep_in(self.layout.region(&self.map.region).join("directory"))?;
         Ok(known.current())
     }
@@ -178,7 +182,7 @@ impl AdminFolder {
         }
         // Use a separate identity: this folder may be a backup of the first host's, whose gateway token is revoked when that host
         // is replaced.
-        let own = Identity::for_gateway(&load_ca(&self.layout, name)?, &self.map, "office")?;
+        let own = ProcessIdentity::for_gateway(&load_ca(&self.layout, name)?, &self.map, "office")?;
         GatewayRegion::follow_as(own, &self.layout.region(name))
     }
 
@@ -189,12 +193,12 @@ impl AdminFolder {
     pub(super) async fn change<T>(
         &self,
         region: &GatewayRegion,
-        change: impl Fn(&mut Directory) -> T,
+        change: impl Fn(&mut NodeDirectory) -> T,
     ) -> anyhow::Result<T> {
         let catalog = region.remote.catalog();
         let made = retry(|| {
-            patiently(async || {
-                let stored = catalog.read::<Directory>(DIRECTORY_ID).await?;
+            retry_until_quorum(async || {
+                let stored = catalog.read::<NodeDirectory>(DIRECTORY_ID).await?;
                 let mut directory = stored
                     .as_ref()
                     .map(|s| s.record.clone())
@@ -221,19 +225,19 @@ impl AdminFolder {
 }
 
 /// The nodes' sessions with the catalog's leader, which show whether each node is alive.
-pub(super) struct Heard(Vec<Session>);
+pub(super) struct NodeLiveness(Vec<NodeSession>);
 
-impl Heard {
+impl NodeLiveness {
     /// Fetches the nodes' sessions from the catalog's leader. Success implies that the catalog has a quorum.
-    pub(super) async fn from(region: &GatewayRegion) -> anyhow::Result<Heard> {
+    pub(super) async fn from(region: &GatewayRegion) -> anyhow::Result<NodeLiveness> {
         let sessions = region.remote.sessions().await;
         let sessions = sessions.context(
             "a majority of the catalog's voters must be running to change the region's hosts",
         )?;
-        Ok(Heard(sessions.sessions))
+        Ok(NodeLiveness(sessions.sessions))
     }
 
-    pub(super) fn session(&self, node: &NodeId) -> Option<&Session> {
+    pub(super) fn session(&self, node: &NodeId) -> Option<&NodeSession> {
         self.0
             .iter()
             .find(|session| session.node == *node && session.alive)
@@ -253,7 +257,7 @@ impl Heard {
 }
 
 /// Writes a token to a file that only its owner can read.
-pub(super) fn hand_out(identity: &Identity, out: &Path) -> anyhow::Result<()> {
+pub(super) fn write_token_file(identity: &ProcessIdentity, out: &Path) -> anyhow::Result<()> {
     identity.save(out)?;
     say(&format!(
         "{} holds the token. It is a secret: give it to that host only",

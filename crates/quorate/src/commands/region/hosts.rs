@@ -8,17 +8,21 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 
 use quorate_base::NodeId;
-use quorate_dynamodb::model::{HomeId, NodeHome};
+use quorate_dynamodb::model::{DataFolderId, NodeDataFolder};
 use quorate_installation::region_setup::parse_node;
-use quorate_region::{Directory, PeerRole};
+use quorate_region::{NodeDirectory, PeerRole};
 
-use crate::cli::{AdminOptions, ProcessOption};
-use crate::commands::region::admin::{AdminFolder, Heard};
+use crate::cli::{RegionAdminOptions, TokenHolderOption};
+use crate::commands::region::admin::{AdminFolder, NodeLiveness};
 use crate::node::GENERATION_KEY;
-use crate::table::say;
+use crate::output::say;
 
 /// Adds a node to a zone.
-pub(super) async fn add(options: &AdminOptions, node: &str, out: &Path) -> anyhow::Result<()> {
+pub(super) async fn add(
+    options: &RegionAdminOptions,
+    node: &str,
+    out: &Path,
+) -> anyhow::Result<()> {
     let (mut admin, region) = AdminFolder::connect(options).await?;
     let info = parse_node(&admin.map.region, node)?;
     ensure!(
@@ -27,7 +31,7 @@ pub(super) async fn add(options: &AdminOptions, node: &str, out: &Path) -> anyho
         info.id
     );
 
-    let heard = Heard::from(&region).await?;
+    let heard = NodeLiveness::from(&region).await?;
     ensure!(
         heard.session(&info.id).is_none(),
         "{} already exists and is running",
@@ -48,14 +52,14 @@ pub(super) async fn add(options: &AdminOptions, node: &str, out: &Path) -> anyho
 
 /// Moves a node from a permanently lost host to a new one.
 pub(super) async fn replace(
-    options: &AdminOptions,
+    options: &RegionAdminOptions,
     node: &NodeId,
     address: Option<SocketAddr>,
     out: &Path,
 ) -> anyhow::Result<()> {
     let (mut admin, region) = AdminFolder::connect(options).await?;
 
-    let heard = Heard::from(&region).await?;
+    let heard = NodeLiveness::from(&region).await?;
     ensure!(
         heard.session(node).is_none(),
         "{node} is alive. Stop it before you replace its host. To keep the host and get a new token, use `quorate region renew`"
@@ -68,9 +72,9 @@ pub(super) async fn replace(
     let home = region
         .remote
         .catalog()
-        .read::<NodeHome>(node.as_str())
+        .read::<NodeDataFolder>(node.as_str())
         .await?;
-    if known.voter && home.is_none_or(|home| home.record.home != HomeId::LOST) {
+    if known.voter && home.is_none_or(|home| home.record.home != DataFolderId::LOST) {
         heard.ensure_other_voters(&map, node)?;
     }
     known.address = address.unwrap_or(known.address);
@@ -85,14 +89,14 @@ pub(super) async fn replace(
 
 /// Issues a new token; older ones stay valid until they are revoked.
 pub(super) async fn renew(
-    options: &AdminOptions,
-    of: ProcessOption,
+    options: &RegionAdminOptions,
+    of: TokenHolderOption,
     out: &Path,
 ) -> anyhow::Result<()> {
     let (admin, region) = AdminFolder::connect(options).await?;
     let role = admin.role(of)?;
 
-    let issue = |directory: &mut Directory| {
+    let issue = |directory: &mut NodeDirectory| {
         for role in admin.with_gateway(&role) {
             directory
                 .processes
@@ -116,13 +120,16 @@ pub(super) async fn renew(
 }
 
 /// Refuses all tokens of a process but the newest.
-pub(super) async fn revoke(options: &AdminOptions, of: ProcessOption) -> anyhow::Result<()> {
+pub(super) async fn revoke(
+    options: &RegionAdminOptions,
+    of: TokenHolderOption,
+) -> anyhow::Result<()> {
     let (admin, region) = AdminFolder::connect(options).await?;
     let role = admin.role(of)?;
 
     let newest = region.remote.catalog();
     let newest = newest
-        .read::<Directory>(quorate_control::DIRECTORY_ID)
+        .read::<NodeDirectory>(quorate_control::DIRECTORY_ID)
         .await?;
     let name = role.certificate_name();
     let newest = newest.map_or(0, |stored| stored.record.generations(&name).issued);
@@ -131,7 +138,7 @@ pub(super) async fn revoke(options: &AdminOptions, of: ProcessOption) -> anyhow:
         "there is only one token: make another one with `quorate region renew` first"
     );
     if let PeerRole::Node(node) = &role
-        && let Some(session) = Heard::from(&region).await?.session(node)
+        && let Some(session) = NodeLiveness::from(&region).await?.session(node)
     {
         let runs_with = session.observed.get(GENERATION_KEY);
         ensure!(
@@ -139,7 +146,7 @@ pub(super) async fn revoke(options: &AdminOptions, of: ProcessOption) -> anyhow:
             "{node} runs with an older token and would be cut off: restart it with --join and the newest token first"
         );
     }
-    let refuse = |directory: &mut Directory| {
+    let refuse = |directory: &mut NodeDirectory| {
         for role in admin.with_gateway(&role) {
             let generations = directory
                 .processes

@@ -1,11 +1,11 @@
 //! `region`: laying out a region over several hosts, and changing its hosts while it runs.
 
 mod admin;
-mod departure;
+mod drain;
 mod hosts;
-mod left;
-mod neighbours;
+mod links;
 mod recovery;
+mod remaining_resources;
 mod setup;
 
 use quorate_installation::host::load_config;
@@ -25,8 +25,8 @@ pub(crate) async fn region(args: RegionArgs) -> anyhow::Result<()> {
             process,
             out,
         } => setup::token(&admin, process, &out).await,
-        RegionCommand::Link { admin, token } => neighbours::link(&admin, &token).await,
-        RegionCommand::Unlink { admin, neighbour } => neighbours::unlink(&admin, &neighbour).await,
+        RegionCommand::Link { admin, token } => links::link(&admin, &token).await,
+        RegionCommand::Unlink { admin, neighbour } => links::unlink(&admin, &neighbour).await,
         RegionCommand::Add { admin, node, out } => hosts::add(&admin, &node, &out).await,
         RegionCommand::Replace {
             admin,
@@ -34,8 +34,10 @@ pub(crate) async fn region(args: RegionArgs) -> anyhow::Result<()> {
             address,
             out,
         } => hosts::replace(&admin, &node, address, &out).await,
-        RegionCommand::Drain { admin, node, undo } if undo => departure::stay(&admin, &node).await,
-        RegionCommand::Drain { admin, node, .. } => departure::drain(&admin, &node).await,
+        RegionCommand::Drain { admin, node, undo } if undo => {
+            drain::cancel_drain(&admin, &node).await
+        }
+        RegionCommand::Drain { admin, node, .. } => drain::drain(&admin, &node).await,
         RegionCommand::Survive {
             data,
             config,
@@ -52,7 +54,7 @@ pub(crate) async fn region(args: RegionArgs) -> anyhow::Result<()> {
         }
         RegionCommand::ArchiveKey { admin } => recovery::archive_key(&admin).await,
         RegionCommand::AdoptArchive { admin } => recovery::adopt_archive(&admin).await,
-        RegionCommand::Remove { admin, node } => departure::remove(&admin, &node).await,
+        RegionCommand::Remove { admin, node } => drain::remove(&admin, &node).await,
         RegionCommand::Renew {
             admin,
             process,

@@ -5,24 +5,24 @@ use anyhow::ensure;
 use quorate_base::{NodeId, ZoneName};
 use quorate_installation::config::Config;
 use quorate_installation::data_key::RootKeys;
-use quorate_installation::layout::Layout;
-use quorate_installation::reach::GatewayRegion;
+use quorate_installation::layout::DataFolder;
+use quorate_installation::region_clients::GatewayRegion;
 use quorate_rds::model::reported_name;
-use quorate_recovery::{ResourceRecovery, Survival, adopt, protect};
+use quorate_recovery::{ResourceRecovery, SurvivingZoneRecovery, adopt, protect};
 
-use crate::cli::AdminOptions;
+use crate::cli::RegionAdminOptions;
 use crate::commands::region::admin::AdminFolder;
-use crate::table::{print_table, say};
+use crate::output::{print_table, say};
 
 /// Warns of possible data loss, asks for confirmation, and reduces the region to its surviving zone.
 pub(super) async fn survive(
-    layout: &Layout,
+    layout: &DataFolder,
     config: &Config,
     zone: &ZoneName,
     is_confirmed: bool,
 ) -> anyhow::Result<()> {
     let _lock = layout.take_lock()?;
-    let plan = Survival::plan(layout, RootKeys::of(config)?, zone).await?;
+    let plan = SurvivingZoneRecovery::plan(layout, RootKeys::of(config)?, zone).await?;
     let row = |ResourceRecovery { kind, fate }: &ResourceRecovery| {
         let as_of = fate
             .as_of
@@ -74,7 +74,7 @@ pub(super) async fn survive(
     Ok(())
 }
 
-pub(super) async fn archive_key(options: &AdminOptions) -> anyhow::Result<()> {
+pub(super) async fn archive_key(options: &RegionAdminOptions) -> anyhow::Result<()> {
     let layout = options.data.layout()?;
     let region = AdminFolder::open(options)?.reach()?;
     protect(&layout, &region).await?;
@@ -86,7 +86,7 @@ pub(super) async fn archive_key(options: &AdminOptions) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(super) async fn adopt_archive(options: &AdminOptions) -> anyhow::Result<()> {
+pub(super) async fn adopt_archive(options: &RegionAdminOptions) -> anyhow::Result<()> {
     let layout = options.data.layout()?;
     let first = layout.pick_region(options.region.clone())?;
     let others = layout

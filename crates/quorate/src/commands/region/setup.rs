@@ -5,16 +5,20 @@ use std::path::Path;
 use anyhow::ensure;
 
 use quorate_base::RegionName;
-use quorate_installation::layout::Layout;
+use quorate_installation::layout::DataFolder;
 use quorate_installation::region_setup::{create_region, make_open_folder, parse_node};
-use quorate_region::{Identity, RegionMap};
+use quorate_region::{ProcessIdentity, RegionMap};
 
-use crate::cli::{AdminOptions, ProcessOption};
-use crate::commands::region::admin::{AdminFolder, hand_out};
-use crate::table::say;
+use crate::cli::{RegionAdminOptions, TokenHolderOption};
+use crate::commands::region::admin::{AdminFolder, write_token_file};
+use crate::output::say;
 
 /// Creates a region's certificate authority and its list of nodes.
-pub(super) fn create(layout: &Layout, region: RegionName, nodes: &[String]) -> anyhow::Result<()> {
+pub(super) fn create(
+    layout: &DataFolder,
+    region: RegionName,
+    nodes: &[String],
+) -> anyhow::Result<()> {
     ensure!(
         !layout.region_map(&region).exists(),
         "{region} already exists in {}",
@@ -39,13 +43,13 @@ pub(super) fn create(layout: &Layout, region: RegionName, nodes: &[String]) -> a
 
 /// Writes a join token of the process's current generation.
 pub(super) async fn token(
-    options: &AdminOptions,
-    of: ProcessOption,
+    options: &RegionAdminOptions,
+    of: TokenHolderOption,
     out: &Path,
 ) -> anyhow::Result<()> {
     let admin = AdminFolder::open(options)?;
     let role = admin.role(of)?;
     let generation = admin.directory()?.generations(&role.certificate_name());
-    let identity = Identity::issue(&admin.ca().await?, &admin.map, role, generation.issued)?;
-    hand_out(&identity, out)
+    let identity = ProcessIdentity::issue(&admin.ca().await?, &admin.map, role, generation.issued)?;
+    write_token_file(&identity, out)
 }

@@ -1,35 +1,35 @@
 //! A snapshot of the catalog's records about a member's cluster.
 
 use quorate_base::{Epoch, Revision, UnixMillis};
-use quorate_control::{Catalog, CatalogError, Stored, key_of, retry};
+use quorate_control::{Catalog, CatalogError, StoredRecord, key_of, retry};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterMember, ClusterParameterGroup, ClusterUpgrade, Volume,
+    Cluster, ClusterMember, ClusterParameterGroup, ClusterUpgrade, VolumeRecord,
 };
 use quorate_rds::clusters::parameters::{MemberParameters, member_parameters, merge_groups};
-use quorate_rds::clusters::records::{self, At};
+use quorate_rds::clusters::transitions::{self, MemberAtEpoch};
 use quorate_rds::events::cluster_event;
-use quorate_rds::model::Access;
+use quorate_rds::model::ClientAccess;
 use quorate_rds::model::{EventCategory, ParameterGroup};
-use quorate_rds_agent::StepError;
+use quorate_rds_agent::ReconcileError;
 use std::collections::BTreeSet;
 
-use crate::agent::host::AuroraHost;
+use crate::agent::dependencies::AuroraAgentHost;
 
 /// A snapshot of the catalog's records about a member's cluster.
-pub(super) struct Assignment {
-    stored: Stored<Cluster>,
+pub(super) struct MemberAssignment {
+    stored: StoredRecord<Cluster>,
     name: String,
     cluster_group: Option<ClusterParameterGroup>,
     member_group: Option<ParameterGroup>,
     group_revisions: [Option<Revision>; 2],
 }
 
-impl Assignment {
+impl MemberAssignment {
     /// Reads the local catalog view; none when no cluster has a member with this resource id.
     pub(super) fn at(
         catalog: &Catalog,
         resource_id: &str,
-    ) -> Result<Option<Assignment>, CatalogError> {
+    ) -> Result<Option<MemberAssignment>, CatalogError> {
         let view = catalog.view();
         let has_it = |cluster: &Cluster| {
             cluster
@@ -45,7 +45,7 @@ impl Assignment {
             let settings = &stored.record.settings;
             let cluster_group = view.read::<ClusterParameterGroup>(&settings.parameter_group)?;
             let member_group = view.read::<ParameterGroup>(&member.parameter_group)?;
-            return Ok(Some(Assignment {
+            return Ok(Some(MemberAssignment {
                 name: name.clone(),
                 group_revisions: [
                     cluster_group.as_ref().map(|group| group.revision),
@@ -59,11 +59,11 @@ impl Assignment {
         Ok(None)
     }
 
-    /// The catalog keys whose changes wake this member at once. They include all that [`Assignment::is_current`] compares.
+    /// The catalog keys whose changes wake this member at once. They include all that [`MemberAssignment::is_current`] compares.
     pub(super) fn inputs(&self) -> Vec<String> {
         vec![
             key_of::<Cluster>(&self.stored.id),
-            key_of::<Volume>(&self.cluster().resource_id),
+            key_of::<VolumeRecord>(&self.cluster().resource_id),
             key_of::<ClusterParameterGroup>(&self.cluster().settings.parameter_group),
             key_of::<ParameterGroup>(&self.member().parameter_group),
         ]
@@ -132,26 +132,26 @@ impl Assignment {
         merge_groups(self.cluster_group.as_ref(), self.member_group.as_ref())
     }
 
-    pub(super) fn parameters(&self) -> Result<MemberParameters, StepError> {
+    pub(super) fn parameters(&self) -> Result<MemberParameters, ReconcileError> {
         self.parameters_without(&BTreeSet::new())
     }
 
     pub(super) fn parameters_without(
         &self,
         names: &BTreeSet<String>,
-    ) -> Result<MemberParameters, StepError> {
+    ) -> Result<MemberParameters, ReconcileError> {
         let mut groups = self.groups();
         groups.withhold(names);
         member_parameters(self.cluster(), self.member(), &groups)
-            .map_err(|e| StepError::Configuration(e.to_string()))
+            .map_err(|e| ReconcileError::Configuration(e.to_string()))
     }
 
     /// The engine parameters that this member gets after the major upgrade `wanted`.
-    pub(super) fn later_parameters(
+    pub(super) fn upgrade_target_parameters(
         &self,
-        host: &AuroraHost,
+        host: &AuroraAgentHost,
         wanted: &ClusterUpgrade,
-    ) -> Result<MemberParameters, StepError> {
+    ) -> Result<MemberParameters, ReconcileError> {
         let view = host.base.catalog.view();
         let cluster_group = view.read::<ClusterParameterGroup>(&wanted.major.parameter_group)?;
         let member_group = match &wanted.member_group {
@@ -160,33 +160,33 @@ impl Assignment {
         };
         let mut cluster = self.cluster().clone();
         // Allow writes, because the upgrade itself writes to the database.
-        cluster.access = Access::Open;
+        cluster.access = ClientAccess::Open;
         cluster.settings.engine_version.clone_from(&wanted.major.to);
         let groups = merge_groups(
             cluster_group.map(|group| group.record).as_ref(),
             member_group.as_ref(),
         );
         member_parameters(&cluster, self.member(), &groups)
-            .map_err(|e| StepError::Configuration(e.to_string()))
+            .map_err(|e| ReconcileError::Configuration(e.to_string()))
     }
 
     /// Applies `change` to the cluster's record, and updates its endpoints to match. Writes nothing if `change` returns none.
     /// Rereads and retries on a write conflict.
     pub(super) async fn change(
         &self,
-        host: &AuroraHost,
-        change: impl Fn(&Cluster, &At<'_>) -> Option<Cluster>,
-    ) -> Result<(), StepError> {
+        host: &AuroraAgentHost,
+        change: impl Fn(&Cluster, &MemberAtEpoch<'_>) -> Option<Cluster>,
+    ) -> Result<(), ReconcileError> {
         self.change_with_event(host, None, change).await
     }
 
     /// Applies `change` to the cluster's record and endpoints, and emits `event` if something changed.
     pub(super) async fn change_with_event(
         &self,
-        host: &AuroraHost,
+        host: &AuroraAgentHost,
         event: Option<(&str, EventCategory)>,
-        change: impl Fn(&Cluster, &At<'_>) -> Option<Cluster>,
-    ) -> Result<(), StepError> {
+        change: impl Fn(&Cluster, &MemberAtEpoch<'_>) -> Option<Cluster>,
+    ) -> Result<(), ReconcileError> {
         self.try_change(host, event, change).await.map(|_| ())
     }
 
@@ -194,18 +194,19 @@ impl Assignment {
     /// it did.
     pub(super) async fn try_change(
         &self,
-        host: &AuroraHost,
+        host: &AuroraAgentHost,
         draft: Option<(&str, EventCategory)>,
-        change: impl Fn(&Cluster, &At<'_>) -> Option<Cluster>,
-    ) -> Result<bool, StepError> {
+        change: impl Fn(&Cluster, &MemberAtEpoch<'_>) -> Option<Cluster>,
+    ) -> Result<bool, ReconcileError> {
         let catalog = &host.base.catalog;
         let written = retry(|| async {
             let read = catalog.read::<Cluster>(&self.stored.id).await?;
-            let same = |r: &Stored<Cluster>| r.record.resource_id == self.cluster().resource_id;
+            let same =
+                |r: &StoredRecord<Cluster>| r.record.resource_id == self.cluster().resource_id;
             let Some(read) = read.filter(same) else {
                 return Ok(false);
             };
-            let at = At {
+            let at = MemberAtEpoch {
                 member: &self.name,
                 node: &host.base.config.node,
                 epoch: self.epoch(),
@@ -215,7 +216,7 @@ impl Assignment {
             else {
                 return Ok(false);
             };
-            let mut txn = records::change(&read, &record);
+            let mut txn = transitions::change(&read, &record);
             if let Some((message, category)) = draft {
                 let owner = &host.base.config.owner;
                 let (id, event) = cluster_event(at.now, owner, &read.id, message, category);

@@ -10,11 +10,11 @@ use tokio::time::Instant;
 use quorate_engines::EngineError;
 use quorate_postgres::log_to_replay;
 
-use crate::agent::assignment::Assignment;
-use crate::agent::engine::{Server, SharingServer};
-use crate::agent::member::Member;
+use crate::agent::assignment::MemberAssignment;
+use crate::agent::engine::{PhysicalReplicationServer, ServerHandle};
+use crate::agent::member_state::LocalMember;
 use crate::agent::reader::address_of_writer;
-use crate::decide::checkpoint::{Backlog, has_successor, is_checkpoint_due};
+use crate::decide::checkpoint::{WalReplayBacklog, has_successor, is_checkpoint_due};
 
 /// The pause between two polls.
 const PAUSE: Duration = Duration::from_secs(3);
@@ -30,19 +30,23 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The task that asks a writer for checkpoints.
 #[derive(Default)]
-pub(super) struct Checkpoints {
+pub(super) struct CheckpointTask {
     task: JoinSet<()>,
     has_successor: Arc<AtomicBool>,
 }
 
-impl Checkpoints {
+impl CheckpointTask {
     pub(super) async fn shutdown(&mut self) {
         self.task.shutdown().await;
     }
 }
 
-impl Member {
-    pub(super) fn keep_checkpoints(&mut self, assignment: &Assignment, server: &Server) {
+impl LocalMember {
+    pub(super) fn keep_checkpoints(
+        &mut self,
+        assignment: &MemberAssignment,
+        server: &ServerHandle,
+    ) {
         // A promoted reader gets no checkpoints until its locally written pages have all reached the volume. Before that, the end
         // of a checkpoint would block all writes.
         let is_drained = self.overlay_bytes() == 0;
@@ -66,7 +70,7 @@ impl Member {
 
     /// Whether a reader should delay its start until the writer has checkpointed, so that it has less log to replay. The writer
     /// checkpoints because that reader is not running.
-    pub(super) async fn awaits_checkpoint(&mut self, assignment: &Assignment) -> bool {
+    pub(super) async fn awaits_checkpoint(&mut self, assignment: &MemberAssignment) -> bool {
         let since = self
             .awaits_checkpoint_since
             .take()
@@ -88,7 +92,10 @@ impl Member {
     }
 }
 
-async fn write_checkpoints(writer: Arc<dyn SharingServer>, has_successor: Arc<AtomicBool>) {
+async fn write_checkpoints(
+    writer: Arc<dyn PhysicalReplicationServer>,
+    has_successor: Arc<AtomicBool>,
+) {
     tokio::time::sleep(FIRST_PAUSE).await;
     let mut before = None;
     loop {
@@ -103,14 +110,14 @@ async fn write_checkpoints(writer: Arc<dyn SharingServer>, has_successor: Arc<At
 /// Polls the writer, and requests a checkpoint when one is due. The first poll always checkpoints: until a promoted writer has done
 /// so, no reader can refresh its snapshot of the volume or take over.
 async fn poll(
-    writer: &dyn SharingServer,
-    before: Option<Backlog>,
+    writer: &dyn PhysicalReplicationServer,
+    before: Option<WalReplayBacklog>,
     has_successor: bool,
-) -> Result<Backlog, EngineError> {
+) -> Result<WalReplayBacklog, EngineError> {
     let now = writer.backlog().await?;
     if before.is_some_and(|before| !is_checkpoint_due(before, now, has_successor)) {
         return Ok(now);
     }
     writer.checkpoint().await?;
-    Ok(Backlog::default())
+    Ok(WalReplayBacklog::default())
 }

@@ -1,19 +1,19 @@
 //! The writer of a global cluster's primary stops taking writes: for a switchover, or because another region has taken over.
 
-use quorate_rds::clusters::model::Demotion;
-use quorate_rds_agent::StepError;
+use quorate_rds::clusters::model::WriterDemotion;
+use quorate_rds_agent::ReconcileError;
 
-use super::assignment::Assignment;
-use super::engine::{Part, Server};
-use super::member::Member;
+use super::assignment::MemberAssignment;
+use super::engine::{EngineRole, ServerHandle};
+use super::member_state::LocalMember;
 
-impl Member {
+impl LocalMember {
     /// Queries the other regions if this region may have missed a global cluster's failover while it was down. Returns true if it
     /// queried: the records may then have changed.
     pub(super) async fn asks_other_regions(
         &mut self,
-        assignment: &Assignment,
-    ) -> Result<bool, StepError> {
+        assignment: &MemberAssignment,
+    ) -> Result<bool, ReconcileError> {
         let cluster = assignment.cluster();
         let Some(own) = cluster
             .global
@@ -22,7 +22,11 @@ impl Member {
         else {
             return Ok(false);
         };
-        self.host.base.global_copies().spread(&own.global).await?;
+        self.host
+            .base
+            .global_copies()
+            .sync_with_regions(&own.global)
+            .await?;
         self.knows_global_role = true;
         Ok(true)
     }
@@ -30,9 +34,9 @@ impl Member {
     /// Demotes the engine if that is due, and records where its log ends. True if it did either.
     pub(super) async fn keep_demotion(
         &mut self,
-        assignment: &Assignment,
-        server: &Server,
-    ) -> Result<bool, StepError> {
+        assignment: &MemberAssignment,
+        server: &ServerHandle,
+    ) -> Result<bool, ReconcileError> {
         if assignment.cluster().followed().is_some() && self.takes_writes() {
             let is_demoted = server.cluster.demote().await.unwrap_or_else(|error| {
                 let member = assignment.name();
@@ -41,21 +45,21 @@ impl Member {
             });
             match self.engine.as_mut().filter(|_| is_demoted) {
                 Some(engine) => {
-                    engine.part = Part::Replicates(None);
+                    engine.part = EngineRole::Replicates(None);
                     engine.is_demoted = true;
                 }
                 None => self.restart(assignment).await?,
             }
             return Ok(true);
         }
-        if assignment.cluster().demotion() != Some(&Demotion::Due) {
+        if assignment.cluster().demotion() != Some(&WriterDemotion::Due) {
             return Ok(false);
         }
         let end = server.sql.cutover().position().await?;
         assignment
             .change(&self.host, |cluster, at| {
                 let mut record = cluster.clone();
-                *record.global.as_mut()?.demotion.as_mut()? = Demotion::At(end.clone());
+                *record.global.as_mut()?.demotion.as_mut()? = WriterDemotion::At(end.clone());
                 (cluster.epoch == at.epoch).then_some(record)
             })
             .await?;

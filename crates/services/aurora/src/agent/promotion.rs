@@ -4,17 +4,17 @@
 //! start on them.
 
 use quorate_rds::clusters::model::AuroraEngineState;
-use quorate_rds_agent::StepError;
+use quorate_rds_agent::ReconcileError;
 use quorate_volume::protocol::VolumeEpoch;
 
-use crate::agent::assignment::Assignment;
-use crate::agent::engine::{Part, Stop};
-use crate::agent::member::Member;
-use crate::agent::writer::keep_up;
-use crate::mount::MountStep;
+use crate::agent::assignment::MemberAssignment;
+use crate::agent::engine::{EngineRole, EngineShutdownMode};
+use crate::agent::member_state::LocalMember;
+use crate::agent::writer::update_internal_objects;
+use crate::mount_protocol::ReaderMountCommand;
 
-impl Member {
-    pub(super) fn is_promotable(&self, assignment: &Assignment) -> bool {
+impl LocalMember {
+    pub(super) fn is_promotable(&self, assignment: &MemberAssignment) -> bool {
         let recorded = &assignment.cluster().settings.engine_version;
         let is_of_version = self
             .engine
@@ -26,7 +26,10 @@ impl Member {
             && assignment.cluster().replicates.is_none()
     }
 
-    pub(super) async fn seal(&mut self, assignment: &Assignment) -> Result<(), StepError> {
+    pub(super) async fn seal(
+        &mut self,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         let layout = self.layout(assignment)?;
         if !self.claim_epoch(assignment).await? {
             return Ok(());
@@ -43,11 +46,14 @@ impl Member {
         }
         // Fencing the old writer waits for a write quorum of segments, without a timeout. The member's reconcile loop keeps polling
         // meanwhile.
-        let seal = MountStep::Seal(VolumeEpoch(assignment.epoch().0), layout);
+        let seal = ReaderMountCommand::Seal(VolumeEpoch(assignment.epoch().0), layout);
         mount.process.steps().begin(seal).await.map(drop)
     }
 
-    pub(super) async fn promote(&mut self, assignment: &Assignment) -> Result<(), StepError> {
+    pub(super) async fn promote(
+        &mut self,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         self.report_state(assignment, AuroraEngineState::Starting, None);
         let (Some(mount), Some(engine)) = (&mut self.mount, &mut self.engine) else {
             unreachable!("only a running reader is promoted");
@@ -60,9 +66,9 @@ impl Member {
         let steps = mount.process.steps();
         let handed_over = async {
             reader.stop_following().await?;
-            steps.take(MountStep::InheritLog).await?;
+            steps.take(ReaderMountCommand::InheritLog).await?;
             reader.begin_promotion().await?;
-            steps.take(MountStep::HandOver).await
+            steps.take(ReaderMountCommand::HandOver).await
         };
         if let Err(error) = handed_over.await {
             tracing::warn!(member = %assignment.name(), %error, "the running reader cannot be promoted: its engine restarts");
@@ -70,7 +76,7 @@ impl Member {
             return Ok(());
         }
         mount.moving = None;
-        engine.part = Part::Writes;
+        engine.part = EngineRole::Writes;
         // Clear the cached list of cluster members, so that the next supervision pass gives the engine a writer's configuration.
         engine.members.clear();
         let server = engine.server.clone();
@@ -85,17 +91,22 @@ impl Member {
         }
         // Open the endpoints before updating accounts and functions: the former writer served with them, so clients need not wait.
         self.open_endpoints(assignment, &server).await?;
-        keep_up(assignment, &server).await;
+        update_internal_objects(assignment, &server).await;
         Ok(())
     }
 
-    pub(super) async fn remount(&mut self, assignment: &Assignment) {
-        self.end_engine(Stop::AtOnce).await;
+    pub(super) async fn remount(&mut self, assignment: &MemberAssignment) {
+        self.end_engine(EngineShutdownMode::AtOnce).await;
         self.crashed = false;
         let Some(mount) = &mut self.mount else {
             return;
         };
-        match mount.process.steps().take(MountStep::Remount).await {
+        match mount
+            .process
+            .steps()
+            .take(ReaderMountCommand::Remount)
+            .await
+        {
             Ok(()) => mount.moving = None,
             Err(error) => {
                 tracing::warn!(member = %assignment.name(), %error, "the volume cannot be mounted");

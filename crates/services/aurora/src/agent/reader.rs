@@ -10,31 +10,34 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use quorate_control::Progress;
+use quorate_control::ReconcileOutcome;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport, Cluster};
-use quorate_rds::clusters::records;
-use quorate_rds::proxies::Interruption;
-use quorate_rds_agent::{StepError, disk_of};
+use quorate_rds::clusters::transitions;
+use quorate_rds::proxies::PlannedInterruption;
+use quorate_rds_agent::{ReconcileError, disk_of};
 
-use crate::agent::assignment::Assignment;
-use crate::agent::engine::{Part, Server, Stop};
-use crate::agent::member::Member;
+use crate::agent::assignment::MemberAssignment;
+use crate::agent::engine::{EngineRole, EngineShutdownMode, ServerHandle};
+use crate::agent::member_state::LocalMember;
 use crate::agent::writer::forget_slots;
 
 /// How long a reader may fail to stream from a serving writer before it is rebuilt.
 pub(super) const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
 
-impl Member {
+impl LocalMember {
     /// Starts a reader's engine on its snapshot (view) of the volume. If that fails, the next attempt gets a new snapshot:
     /// restarted segments may report an old LSN, from before the database was complete.
-    pub(super) async fn start_reader(&mut self, assignment: &Assignment) -> Result<(), StepError> {
-        let part = Part::Reads(writer_address(assignment));
+    pub(super) async fn start_reader(
+        &mut self,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
+        let part = EngineRole::Reads(writer_address(assignment));
         self.source_slot = None;
         forget_slots(&self.paths.data())?;
         let started = self.start_engine(assignment, part).await;
         if started.is_err() {
-            self.end_all(Stop::AtOnce).await;
-            self.rest();
+            self.end_all(EngineShutdownMode::AtOnce).await;
+            self.start_backoff();
         }
         started
     }
@@ -42,10 +45,10 @@ impl Member {
     /// Runs one periodic supervision pass over a running reader.
     pub(super) async fn supervise_reader(
         &mut self,
-        assignment: &Assignment,
-    ) -> Result<Progress, StepError> {
+        assignment: &MemberAssignment,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         let Some(server) = self.server() else {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         };
         let following = server.cluster.following().await?;
         self.send_report(AuroraMemberReport {
@@ -57,32 +60,32 @@ impl Member {
             detail: following.trouble,
         });
         if self.crash_on_order().await {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         let writer = writer_address(assignment);
         if self.is_alone && writer.is_some() {
             tracing::info!(member = %assignment.name(), "the cluster has a writer again: the reader restarts on the current volume");
             assignment
-                .change(&self.host, records::member_builds)
+                .change(&self.host, transitions::member_builds)
                 .await?;
-            self.end_all(Stop::AtOnce).await;
-            return Ok(Progress::Done);
+            self.end_all(EngineShutdownMode::AtOnce).await;
+            return Ok(ReconcileOutcome::Done);
         }
         if writer.is_some() && self.view_follows != assignment.cluster().unrepeatable_at {
             tracing::info!(member = %assignment.name(), "the writer's log does not give its data: the reader restarts on a newer view");
             assignment
-                .change(&self.host, records::member_builds)
+                .change(&self.host, transitions::member_builds)
                 .await?;
-            self.end_all(Stop::AtOnce).await;
-            return Ok(Progress::Done);
+            self.end_all(EngineShutdownMode::AtOnce).await;
+            return Ok(ReconcileOutcome::Done);
         }
         if let Some(writer) = writer
             && server.cluster.keep_source(self, writer).await?
         {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
-        if self.keep_succession(assignment, &server).await {
-            return Ok(Progress::Done);
+        if self.reconcile_replacement(assignment, &server).await {
+            return Ok(ReconcileOutcome::Done);
         }
         self.is_current |= following.streams;
         server
@@ -90,64 +93,64 @@ impl Member {
             .end_blockers(following.lag_ms != Some(0))
             .await?;
         if assignment.cluster().unwritable.is_some() && !following.streams {
-            return self.read_alone(assignment, &server).await;
+            return self.supervise_without_writer(assignment, &server).await;
         }
         let Some(writer) = writer else {
-            return Ok(Progress::Waiting);
+            return Ok(ReconcileOutcome::Waiting);
         };
         if following.paused && server.cluster.is_outgrown(self, assignment).await? {
-            return self.drain_as_outgrown(assignment, &server).await;
+            return self.drain_for_higher_limits(assignment, &server).await;
         }
         if self.is_overlay_full()
             && !self.can_have_successor(assignment, &server).await?
             && !self.stays_for_clients(&server).await?
             && self.leave_for_a_newer_view(assignment).await?
         {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         if !following.streams {
             return self.watch_stream(assignment).await;
         }
         self.silent_since = None;
         if assignment.cluster().replicates.is_none() {
-            self.keep_moving(assignment, &server, writer)?;
+            self.refresh_view_if_due(assignment, &server, writer)?;
         }
         self.keep_reading(assignment, &server).await
     }
 
     /// Drains DB proxies' transactions, then stops a reader that must restart because its writer has a higher limit, such as
     /// `max_connections`.
-    async fn drain_as_outgrown(
+    async fn drain_for_higher_limits(
         &mut self,
-        assignment: &Assignment,
-        server: &Server,
-    ) -> Result<Progress, StepError> {
-        let restart = Interruption::of_reader(
+        assignment: &MemberAssignment,
+        server: &ServerHandle,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
+        let restart = PlannedInterruption::of_reader(
             assignment.cluster(),
             assignment.member(),
             &self.host.base.config.node,
         );
         if !restart.request(&self.host.base.catalog).await? {
-            return Ok(Progress::Waiting);
+            return Ok(ReconcileOutcome::Waiting);
         }
-        self.leaves_as_outgrown(assignment, server).await?;
+        self.stops_for_higher_limits(assignment, server).await?;
         restart.finish(&self.host.base.catalog).await?;
-        Ok(Progress::Done)
+        Ok(ReconcileOutcome::Done)
     }
 
     /// Stops an engine whose replay is blocked because its source has a higher limit, such as `max_connections`. It then restarts
     /// with that limit. Returns true if it was stopped.
-    pub(super) async fn leaves_as_outgrown(
+    pub(super) async fn stops_for_higher_limits(
         &mut self,
-        assignment: &Assignment,
-        server: &Server,
-    ) -> Result<bool, StepError> {
+        assignment: &MemberAssignment,
+        server: &ServerHandle,
+    ) -> Result<bool, ReconcileError> {
         if !server.cluster.is_outgrown(self, assignment).await? {
             return Ok(false);
         }
         tracing::info!(member = %assignment.name(), "the writer has higher limits than this reader: the reader restarts");
         assignment
-            .change(&self.host, records::member_builds)
+            .change(&self.host, transitions::member_builds)
             .await?;
         self.end_for_restart().await;
         Ok(true)
@@ -155,29 +158,29 @@ impl Member {
 
     /// Supervises a reader while the volume is unwritable and there is no writer. The reader keeps its snapshot (view) of the
     /// volume, since a newer one has no more data. A reader on a stale snapshot restarts.
-    async fn read_alone(
+    async fn supervise_without_writer(
         &mut self,
-        assignment: &Assignment,
-        server: &Server,
-    ) -> Result<Progress, StepError> {
+        assignment: &MemberAssignment,
+        server: &ServerHandle,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         self.silent_since = None;
         if self.is_current {
             return self.keep_reading(assignment, server).await;
         }
         if assignment.cluster().writer_runs() {
-            return Ok(Progress::Waiting);
+            return Ok(ReconcileOutcome::Waiting);
         }
         tracing::info!(member = %assignment.name(), "the reader's view is old and there is no writer to follow: the reader restarts");
-        self.end_all(Stop::AtOnce).await;
-        Ok(Progress::Done)
+        self.end_all(EngineShutdownMode::AtOnce).await;
+        Ok(ReconcileOutcome::Done)
     }
 
     /// Reports to the catalog that the reader serves queries, and reconciles its parameters.
     async fn keep_reading(
         &mut self,
-        assignment: &Assignment,
-        server: &Server,
-    ) -> Result<Progress, StepError> {
+        assignment: &MemberAssignment,
+        server: &ServerHandle,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         let address = server.sql.address().await;
         let draining = self.succession.draining();
         let member = assignment.member();
@@ -187,12 +190,12 @@ impl Member {
         {
             assignment
                 .change(&self.host, |cluster, at| {
-                    let mut record = records::reader_runs(cluster, at, address)?;
+                    let mut record = transitions::reader_runs(cluster, at, address)?;
                     record.members.get_mut(at.member)?.draining = draining;
                     Some(record)
                 })
                 .await?;
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         self.keep_parameters(assignment, server).await
     }
@@ -207,19 +210,23 @@ impl Member {
 
     /// Whether the reader postpones its restart on a newer snapshot of the volume, because it has client sessions and the disk has
     /// space. Its disk use is bounded: its locally written pages never exceed the size of its files.
-    async fn stays_for_clients(&self, server: &Server) -> Result<bool, StepError> {
+    async fn stays_for_clients(&self, server: &ServerHandle) -> Result<bool, ReconcileError> {
         Ok(self.has_disk_space() && server.cluster.has_clients().await?)
     }
 
     pub(super) fn has_disk_space(&self) -> bool {
-        disk_of(self.paths.root())
-            .is_some_and(|disk| disk.has_space_to_lead() && disk.free_bytes > self.overlay_bytes())
+        disk_of(self.paths.root()).is_some_and(|disk| {
+            disk.has_space_for_promotion() && disk.free_bytes > self.overlay_bytes()
+        })
     }
 
     /// Restarts a reader with too many locally written pages (its overlay) on a newer snapshot of the volume, which has those
     /// pages. Readers restart one at a time to keep reads available, unless an overlay reaches twice its limit. Returns true if
     /// this reader was stopped.
-    async fn leave_for_a_newer_view(&mut self, assignment: &Assignment) -> Result<bool, StepError> {
+    async fn leave_for_a_newer_view(
+        &mut self,
+        assignment: &MemberAssignment,
+    ) -> Result<bool, ReconcileError> {
         let bytes = self.overlay_bytes();
         let cannot_wait = bytes / 2 > self.host.config.overlay_bytes_max;
         let ours = AtomicBool::new(false);
@@ -229,36 +236,40 @@ impl Member {
                 let may = cannot_wait
                     || others.all(|(_, member)| cluster.runs(member) || member.is_paused());
                 ours.store(may, Ordering::Relaxed);
-                may.then(|| records::member_builds(cluster, at)).flatten()
+                may.then(|| transitions::member_builds(cluster, at))
+                    .flatten()
             })
             .await?;
         if !ours.into_inner() {
             return Ok(false);
         }
         tracing::info!(member = %assignment.name(), bytes, "the reader's overlay is too large: the reader restarts on a newer view");
-        self.end_all(Stop::AtOnce).await;
+        self.end_all(EngineShutdownMode::AtOnce).await;
         Ok(true)
     }
 
     /// Restarts a reader on a newer snapshot (view) of the volume if it cannot stream from a serving writer: the log that it needs
     /// is gone.
-    async fn watch_stream(&mut self, assignment: &Assignment) -> Result<Progress, StepError> {
+    async fn watch_stream(
+        &mut self,
+        assignment: &MemberAssignment,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         let now = Instant::now();
         let since = *self.silent_since.get_or_insert(now);
         if now.saturating_duration_since(since) < STREAM_TIMEOUT {
-            return Ok(Progress::Waiting);
+            return Ok(ReconcileOutcome::Waiting);
         }
         tracing::warn!(member = %assignment.name(), "the reader receives no stream although the writer is running: the reader is rebuilt");
         assignment
-            .change(&self.host, records::member_builds)
+            .change(&self.host, transitions::member_builds)
             .await?;
-        self.end_all(Stop::AtOnce).await;
-        Ok(Progress::Done)
+        self.end_all(EngineShutdownMode::AtOnce).await;
+        Ok(ReconcileOutcome::Done)
     }
 }
 
 /// The writer's replication address, once it serves at the present epoch and while its node is not silent.
-fn writer_address(assignment: &Assignment) -> Option<SocketAddr> {
+fn writer_address(assignment: &MemberAssignment) -> Option<SocketAddr> {
     address_of_writer(assignment.cluster())
 }
 

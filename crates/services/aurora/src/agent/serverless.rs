@@ -5,21 +5,21 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
 use quorate_base::UnixMillis;
-use quorate_control::{Progress, Txn};
+use quorate_control::{ReconcileOutcome, Txn};
 use quorate_engines::{EngineError, HostUsage};
-use quorate_rds::clusters::model::{AuroraEngineState, Capacity};
-use quorate_rds::clusters::records;
+use quorate_rds::clusters::model::{AuroraEngineState, ServerlessCapacity};
+use quorate_rds::clusters::transitions;
 use quorate_rds::events::instance_event;
 use quorate_rds::model::{EventCategory, MemberState};
-use quorate_rds_agent::{StepError, metric_subjects};
+use quorate_rds_agent::{ReconcileError, metric_subjects};
 use quorate_volume::protocol::VolumeId;
 use quorate_volume::redo::RedoSource;
 
-use crate::agent::assignment::Assignment;
-use crate::agent::engine::{Server, Stop};
-use crate::agent::layout::layout_of;
-use crate::agent::member::Member;
-use crate::decide::capacity::Demand;
+use crate::agent::assignment::MemberAssignment;
+use crate::agent::engine::{EngineShutdownMode, ServerHandle};
+use crate::agent::member_state::LocalMember;
+use crate::agent::volume_layout::layout_of;
+use crate::decide::serverless_capacity::CapacityDemandHistory;
 
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 /// The delay before a pausing member's engine stops. It lets gateways learn of the pause, and lets a connection that they already
@@ -32,12 +32,12 @@ const SETTLE_WITHIN: Duration = Duration::from_secs(3);
 
 /// The load and idleness measurements of one running serverless engine.
 #[derive(Default)]
-pub(super) struct Meter {
-    demand: Demand,
+pub(super) struct ServerlessLoadMeter {
+    demand: CapacityDemandHistory,
     /// The time of the last load measurement, the engine's CPU time until then, and the capacity granted since.
-    last: Option<(Instant, f64, Capacity)>,
+    last: Option<(Instant, f64, ServerlessCapacity)>,
     /// The capacity that the engine's buffer cache was sized for.
-    cache: Option<Capacity>,
+    cache: Option<ServerlessCapacity>,
     resizing: JoinSet<Result<(), EngineError>>,
     /// The last cumulative session counts. An increase reveals connections that were too short for a poll to see.
     sessions: [Option<f64>; 3],
@@ -46,8 +46,8 @@ pub(super) struct Meter {
     has_outgrown_host: bool,
 }
 
-impl Meter {
-    async fn poll_clients(&mut self, server: &Server) -> Result<(), EngineError> {
+impl ServerlessLoadMeter {
+    async fn poll_clients(&mut self, server: &ServerHandle) -> Result<(), EngineError> {
         // Take the idle timestamp first, so that a failed query clears it: an engine that does not answer is not known to be idle.
         let since = self.idle_since.take();
         let activity = server.sql.activity().await?;
@@ -65,7 +65,7 @@ impl Meter {
         Ok(())
     }
 
-    fn resize_cache(&mut self, server: &Server, capacity: Capacity) {
+    fn resize_cache(&mut self, server: &ServerHandle, capacity: ServerlessCapacity) {
         if let Some(Ok(Err(error))) = self.resizing.try_join_next() {
             tracing::info!(%error, "the cache is not resized yet");
             self.cache = None;
@@ -80,8 +80,11 @@ impl Meter {
     }
 }
 
-impl Member {
-    pub(super) async fn keep_capacity(&mut self, assignment: &Assignment) -> Result<(), StepError> {
+impl LocalMember {
+    pub(super) async fn keep_capacity(
+        &mut self,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         let (Some(server), Some(meter), Some(scaling)) = (
             self.server(),
             &mut self.meter,
@@ -107,15 +110,17 @@ impl Member {
                 usage.memory_bytes,
             );
         }
-        let of_host = Capacity((host.memory_bytes / Capacity::STEP.memory_bytes() as f64) as u16)
-            .max(Capacity::STEP);
+        let of_host = ServerlessCapacity(
+            (host.memory_bytes / ServerlessCapacity::STEP.memory_bytes() as f64) as u16,
+        )
+        .max(ServerlessCapacity::STEP);
         let wanted = meter.demand.wanted(scaling);
         let measured_at = Instant::now();
         let granted = wanted.min(of_host);
         if meter.last.is_none_or(|(.., before)| before != granted) {
             server
                 .process()
-                .grant(granted.cpus(), granted.memory_bytes())
+                .set_limits(granted.cpus(), granted.memory_bytes())
                 .await?;
         }
         let is_first = meter
@@ -159,7 +164,7 @@ impl Member {
         Ok(())
     }
 
-    pub(super) fn is_idle(&self, assignment: &Assignment) -> bool {
+    pub(super) fn is_idle(&self, assignment: &MemberAssignment) -> bool {
         let since = self.meter.as_ref().and_then(|meter| meter.idle_since);
         since
             .zip(assignment.cluster().settings.scaling)
@@ -172,7 +177,10 @@ impl Member {
     }
 
     /// Takes one step towards pausing the member, or polls it while it is paused.
-    pub(super) async fn pause(&mut self, assignment: &Assignment) -> Result<Progress, StepError> {
+    pub(super) async fn pause(
+        &mut self,
+        assignment: &MemberAssignment,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         if assignment.member().state == MemberState::Running
             && let (Some(server), Some(meter)) = (self.server(), &mut self.meter)
         {
@@ -187,7 +195,7 @@ impl Member {
                 .elapsed()
                 >= DRAIN;
             if !is_drained || is_followed {
-                return Ok(Progress::Waiting);
+                return Ok(ReconcileOutcome::Waiting);
             }
             meter.poll_clients(&server).await?;
             if !self.is_idle(assignment) {
@@ -196,12 +204,12 @@ impl Member {
                 return self.resume(assignment).await;
             }
             // Pause only if the cluster's record is unchanged: any change may have been a resume for a waiting client.
-            let unchanged = |cluster: &_, at: &records::At<'_>| {
-                records::member_falls_asleep(cluster, at)
+            let unchanged = |cluster: &_, at: &transitions::MemberAtEpoch<'_>| {
+                transitions::member_falls_asleep(cluster, at)
                     .filter(|_| cluster == assignment.cluster())
             };
             assignment.change(&self.host, unchanged).await?;
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         if !assignment.member().sleeps() || self.mount.is_some() {
             if assignment.writes()
@@ -209,33 +217,36 @@ impl Member {
                     .mount_state()
                     .is_some_and(|state| state.ended.is_none())
             {
-                self.end_engine(Stop::InOrder).await;
-                self.let_segments_learn_the_end(assignment).await?;
+                self.end_engine(EngineShutdownMode::InOrder).await;
+                self.await_segments_durable(assignment).await?;
             }
-            self.end_all(Stop::InOrder).await;
+            self.end_all(EngineShutdownMode::InOrder).await;
             self.report_state(
                 assignment,
                 AuroraEngineState::Down,
                 Some(String::from("paused")),
             );
             if assignment
-                .try_change(&self.host, None, records::member_sleeps)
+                .try_change(&self.host, None, transitions::member_sleeps)
                 .await?
             {
                 self.announce(assignment, "Successfully paused the DB instance.")
                     .await?;
             }
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         if assignment.parameters()?.digest != assignment.member().parameters_applied.digest {
             return self.resume(assignment).await;
         }
-        Ok(Progress::Asleep)
+        Ok(ReconcileOutcome::Asleep)
     }
 
     /// Waits until the segments learn from the writer's heartbeat that its last records are durable. Otherwise those cannot be
     /// archived.
-    async fn let_segments_learn_the_end(&self, assignment: &Assignment) -> Result<(), StepError> {
+    async fn await_segments_durable(
+        &self,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         let catalog = &self.host.base.catalog;
         let volume = VolumeId(assignment.cluster().resource_id.clone());
         let Some(layout) = layout_of(catalog.view(), &volume)? else {
@@ -268,16 +279,23 @@ impl Member {
         Ok(())
     }
 
-    async fn resume(&self, assignment: &Assignment) -> Result<Progress, StepError> {
+    async fn resume(
+        &self,
+        assignment: &MemberAssignment,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         assignment
             .change(&self.host, |cluster, at| {
-                records::resumed(cluster, |name| name == at.member)
+                transitions::resumed(cluster, |name| name == at.member)
             })
             .await?;
-        Ok(Progress::Done)
+        Ok(ReconcileOutcome::Done)
     }
 
-    async fn announce(&self, assignment: &Assignment, message: &str) -> Result<(), StepError> {
+    async fn announce(
+        &self,
+        assignment: &MemberAssignment,
+        message: &str,
+    ) -> Result<(), ReconcileError> {
         let base = &self.host.base;
         let (id, event) = instance_event(
             UnixMillis::now(),

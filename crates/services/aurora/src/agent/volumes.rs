@@ -5,17 +5,20 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_base::{NodeId, Revision};
-use quorate_control::{CatalogError, Stored, Txn, View, key_of, next_tick};
+use quorate_control::{CatalogError, StoredRecord, Txn, View, key_of, next_tick};
 use quorate_rds::clusters::model::{
-    Cluster, Group, Progress, SegmentHealth, SegmentReport, Volume, VolumeReport, WriterReport,
+    Cluster, ProtectionGroup, SegmentCopyProgress, SegmentHealth, SegmentReport, VolumeRecord,
+    VolumeReport, VolumeWriterReport,
 };
-use quorate_rds::clusters::records;
-use quorate_volume::protocol::{Complete, GroupIndex, Lsn, MembershipEpoch, SegmentId, VolumeId};
-use quorate_volume::{Fork, Layout, SegmentInit, SegmentStatus};
+use quorate_rds::clusters::transitions;
+use quorate_volume::protocol::{
+    DurablePoint, GroupIndex, Lsn, MembershipEpoch, SegmentId, VolumeId,
+};
+use quorate_volume::{CloneOrigin, SegmentInit, SegmentStatus, VolumeLayout};
 
-use crate::agent::host::{AuroraHost, MountHandle};
-use crate::agent::layout::layout_of;
-use crate::mount::MountOrder;
+use crate::agent::dependencies::{AuroraAgentHost, MountHandle};
+use crate::agent::volume_layout::layout_of;
+use crate::mount_protocol::MountCommand;
 
 /// How often the node reconciles its volume segments and mounts with the catalog.
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -24,19 +27,19 @@ const ASLEEP_POLL_EVERY: Duration = Duration::from_secs(15);
 
 /// The catalog's Aurora volumes and their records' revisions, as of the agent's last poll.
 #[derive(Default)]
-struct Seen {
+struct ObservedVolumes {
     at: Revision,
     volumes: BTreeMap<VolumeId, Revision>,
     /// The volumes whose clusters are not paused.
     awake: BTreeSet<VolumeId>,
 }
 
-impl Seen {
+impl ObservedVolumes {
     /// The volumes whose clusters are not paused, or whose records have changed since the last call.
-    fn stirring(&mut self, view: &View) -> Result<BTreeSet<VolumeId>, CatalogError> {
-        let mut now = Seen {
+    fn active_volumes(&mut self, view: &View) -> Result<BTreeSet<VolumeId>, CatalogError> {
+        let mut now = ObservedVolumes {
             at: view.revision(),
-            ..Seen::default()
+            ..ObservedVolumes::default()
         };
         if now.at == self.at {
             return Ok(self.awake.clone());
@@ -46,7 +49,7 @@ impl Seen {
                 now.awake.insert(VolumeId(cluster.resource_id.clone()));
             }
         })?;
-        view.visit(|id, revision, _: &Volume| {
+        view.visit(|id, revision, _: &VolumeRecord| {
             now.volumes.insert(VolumeId(id.to_owned()), revision);
         })?;
         let before = std::mem::replace(self, now);
@@ -61,24 +64,24 @@ impl Seen {
 }
 
 /// Reconciles segments and mounts forever.
-pub(super) async fn run(host: Arc<AuroraHost>) {
+pub(super) async fn run(host: Arc<AuroraAgentHost>) {
     let mut wakeup = host
         .base
         .catalog
         .view()
-        .watch(&[key_of::<Volume>(""), key_of::<Cluster>("")]);
-    let mut seen = Seen::default();
+        .watch(&[key_of::<VolumeRecord>(""), key_of::<Cluster>("")]);
+    let mut seen = ObservedVolumes::default();
     let mut all_due = Instant::now();
     loop {
         wakeup.mark_unchanged();
         let assignment = async {
-            let mut due = seen.stirring(host.base.catalog.view())?;
+            let mut due = seen.active_volumes(host.base.catalog.view())?;
             if all_due <= Instant::now() {
                 all_due = Instant::now() + ASLEEP_POLL_EVERY;
                 due.extend(seen.volumes.keys().cloned().chain(host.segments.volumes()));
             }
             for volume in &due {
-                arrange(&host, volume).await?;
+                reconcile_volume(&host, volume).await?;
                 report(&host, volume);
             }
             Ok::<_, CatalogError>(())
@@ -96,9 +99,9 @@ pub(super) async fn run(host: Arc<AuroraHost>) {
 
 /// Reconciles one volume on this node. Creates and removes its segments as the catalog places them, and sends its layout to its
 /// mounts. Reports to the catalog when the writer needs more protection groups.
-async fn arrange(host: &AuroraHost, volume: &VolumeId) -> Result<(), CatalogError> {
+async fn reconcile_volume(host: &AuroraAgentHost, volume: &VolumeId) -> Result<(), CatalogError> {
     let view = host.base.catalog.view();
-    let Some(stored) = view.read::<Volume>(&volume.0)? else {
+    let Some(stored) = view.read::<VolumeRecord>(&volume.0)? else {
         return forget_when_gone(host, volume).await;
     };
     if let Some(layout) = layout_of(view, volume)? {
@@ -106,7 +109,7 @@ async fn arrange(host: &AuroraHost, volume: &VolumeId) -> Result<(), CatalogErro
         send_layout(host, &layout)?;
     }
     let Some(record) = wanted_groups(host, volume)
-        .and_then(|wanted| records::volume_wants(&stored.record, wanted))
+        .and_then(|wanted| transitions::request_protection_groups(&stored.record, wanted))
     else {
         return Ok(());
     };
@@ -124,13 +127,13 @@ async fn arrange(host: &AuroraHost, volume: &VolumeId) -> Result<(), CatalogErro
 
 /// Creates the volume's segments that the catalog places on this node, and records in the catalog that they exist.
 async fn make_segments(
-    host: &AuroraHost,
-    layout: &Layout,
-    stored: &Stored<Volume>,
+    host: &AuroraAgentHost,
+    layout: &VolumeLayout,
+    stored: &StoredRecord<VolumeRecord>,
 ) -> Result<(), CatalogError> {
     // Create or remove segments only on the newest record, since a starting node's catalog view is stale. A stale record could make
     // an empty segment pass for a lost one, or current segments pass for replaced ones.
-    let makes = makes_some(&stored.record, &layout.volume, &host.base.config.node);
+    let makes = has_missing_segments(&stored.record, &layout.volume, &host.base.config.node);
     let newest = match makes || host.segments.removes_some(layout) {
         true => newest(host, &layout.volume).await?,
         false => Some((stored.clone(), layout.clone())),
@@ -142,7 +145,7 @@ async fn make_segments(
     let restored = clusters
         .indexed(&stored.id)
         .any(|cluster| cluster.record.restore.is_none());
-    let birth = |index, copy| birth(&stored.record, index, copy, restored);
+    let birth = |index, copy| segment_origin(&stored.record, index, copy, restored);
     let made = match host.segments.arrange(layout, birth).await {
         Ok(made) => made,
         Err(e) => {
@@ -169,17 +172,17 @@ async fn make_segments(
 
 /// Reads a volume's latest record from the catalog's quorum, and returns it with the volume's layout.
 async fn newest(
-    host: &AuroraHost,
+    host: &AuroraAgentHost,
     volume: &VolumeId,
-) -> Result<Option<(Stored<Volume>, Layout)>, CatalogError> {
+) -> Result<Option<(StoredRecord<VolumeRecord>, VolumeLayout)>, CatalogError> {
     let catalog = &host.base.catalog;
-    let stored = catalog.read::<Volume>(&volume.0).await?;
+    let stored = catalog.read::<VolumeRecord>(&volume.0).await?;
     let layout = layout_of(catalog.view(), volume)?;
     Ok(stored.zip(layout))
 }
 
 /// Whether the volume's record places a segment on this node that has not been created yet.
-fn makes_some(volume: &Volume, id: &VolumeId, node: &NodeId) -> bool {
+fn has_missing_segments(volume: &VolumeRecord, id: &VolumeId, node: &NodeId) -> bool {
     let is_made = |segment: &SegmentId| {
         let group = volume.groups.get(segment.group.0 as usize);
         group.is_some_and(|group| group.made.contains(&segment.copy))
@@ -190,9 +193,14 @@ fn makes_some(volume: &Volume, id: &VolumeId, node: &NodeId) -> bool {
 
 /// Decides whether a volume's segment starts empty or is forked from a clone's source. A segment that was to be forked may start
 /// empty once the volume is `restored`. A write quorum of its protection group has been forked by then.
-fn birth(volume: &Volume, index: GroupIndex, copy: u32, restored: bool) -> SegmentInit {
+fn segment_origin(
+    volume: &VolumeRecord,
+    index: GroupIndex,
+    copy: u32,
+    restored: bool,
+) -> SegmentInit {
     let at = index.0 as usize;
-    let is_made = |group: &Group| group.made.contains(&copy);
+    let is_made = |group: &ProtectionGroup| group.made.contains(&copy);
     if volume.groups.get(at).is_some_and(is_made) {
         return SegmentInit::Made;
     }
@@ -203,11 +211,11 @@ fn birth(volume: &Volume, index: GroupIndex, copy: u32, restored: bool) -> Segme
             group: index,
             copy: *group.copies.get(&copy)?,
         };
-        let complete = Complete {
+        let complete = DurablePoint {
             vdl: origin.vdl,
             tail: group.tail,
         };
-        Some(Fork {
+        Some(CloneOrigin {
             source,
             complete,
             view: origin.view,
@@ -218,9 +226,14 @@ fn birth(volume: &Volume, index: GroupIndex, copy: u32, restored: bool) -> Segme
 }
 
 /// Removes the segments of a volume that has no record, once a quorum read confirms that.
-async fn forget_when_gone(host: &AuroraHost, volume: &VolumeId) -> Result<(), CatalogError> {
+async fn forget_when_gone(host: &AuroraAgentHost, volume: &VolumeId) -> Result<(), CatalogError> {
     if !host.segments.volumes().contains(volume)
-        || host.base.catalog.read::<Volume>(&volume.0).await?.is_some()
+        || host
+            .base
+            .catalog
+            .read::<VolumeRecord>(&volume.0)
+            .await?
+            .is_some()
     {
         return Ok(());
     }
@@ -235,7 +248,7 @@ async fn forget_when_gone(host: &AuroraHost, volume: &VolumeId) -> Result<(), Ca
 ///
 /// A writer gets the layout only if the catalog, read after the layout, still has its epoch. New segments have not fenced any epoch
 /// yet, so a replaced writer could write there.
-fn send_layout(host: &AuroraHost, layout: &Layout) -> Result<(), CatalogError> {
+fn send_layout(host: &AuroraAgentHost, layout: &VolumeLayout) -> Result<(), CatalogError> {
     let mounts = host.mounts().clone();
     let clusters = host.base.catalog.view().table::<Cluster>()?;
     let cluster = clusters.indexed(&layout.volume.0).next();
@@ -252,7 +265,7 @@ fn send_layout(host: &AuroraHost, layout: &Layout) -> Result<(), CatalogError> {
         if is_mounted
             && mount.sent_layout.lock().expect("no holder panics").as_ref() != Some(layout)
         {
-            let order = MountOrder::Layout(layout.clone());
+            let order = MountCommand::Layout(layout.clone());
             if mount.orders.try_send(order).is_ok() {
                 *mount.sent_layout.lock().expect("no holder panics") = Some(layout.clone());
             }
@@ -262,13 +275,13 @@ fn send_layout(host: &AuroraHost, layout: &Layout) -> Result<(), CatalogError> {
 }
 
 /// How many protection groups the writer of a volume needs, if it is mounted here.
-fn wanted_groups(host: &AuroraHost, volume: &VolumeId) -> Option<u32> {
+fn wanted_groups(host: &AuroraAgentHost, volume: &VolumeId) -> Option<u32> {
     let mounts = host.mounts();
     let mut of_volume = mounts.values().filter(|mount| mount.volume == *volume);
     of_volume.find_map(|mount| Some(mount.state.borrow().volume.as_ref()?.wanted_groups))
 }
 
-fn report(host: &AuroraHost, volume: &VolumeId) {
+fn report(host: &AuroraAgentHost, volume: &VolumeId) {
     let segments = host.segments.segments(volume);
     let of_segment = |id: &SegmentId| {
         if host.segments.is_beyond_repair(id) {
@@ -292,7 +305,7 @@ fn report(host: &AuroraHost, volume: &VolumeId) {
         .base
         .catalog
         .view()
-        .entry(&key_of::<Volume>(&volume.0))
+        .entry(&key_of::<VolumeRecord>(&volume.0))
         .is_some();
     host.base.lease.observe(
         &VolumeReport::key(&volume.0),
@@ -316,7 +329,9 @@ fn segment_report(id: &SegmentId, status: &SegmentStatus, has_pages: bool) -> Se
         bytes: status.bytes,
         log_only: !has_pages,
         health,
-        repair: status.pages_copied.map(|done| Progress { done, total: 0 }),
+        repair: status
+            .pages_copied
+            .map(|done| SegmentCopyProgress { done, total: 0 }),
     }
 }
 
@@ -333,13 +348,13 @@ fn lost_report(id: &SegmentId) -> SegmentReport {
     }
 }
 
-fn writer_report(host: &AuroraHost, volume: &VolumeId) -> Option<WriterReport> {
+fn writer_report(host: &AuroraAgentHost, volume: &VolumeId) -> Option<VolumeWriterReport> {
     let mounts = host.mounts();
     let mut of_volume = mounts.values().filter(|mount| mount.volume == *volume);
     of_volume.find_map(|mount| {
         let state = mount.state.borrow();
         let status = state.volume.as_ref()?;
-        Some(WriterReport {
+        Some(VolumeWriterReport {
             epoch: status.epoch,
             vcl: status.vcl,
             vdl: status.vdl,

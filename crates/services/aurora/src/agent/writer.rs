@@ -2,21 +2,21 @@
 
 use std::path::Path;
 
-use quorate_control::Progress;
+use quorate_control::ReconcileOutcome;
 use quorate_engines::EngineError;
 use quorate_mysql::UNREPEATABLE;
 use quorate_rds::clusters::model::{AuroraEngineState, AuroraMemberReport};
-use quorate_rds::clusters::records;
-use quorate_rds::model::{EventCategory, ParametersApplied};
-use quorate_rds_agent::StepError;
+use quorate_rds::clusters::transitions;
+use quorate_rds::model::{EventCategory, ParameterApplyState};
+use quorate_rds_agent::ReconcileError;
 use tokio::time::Instant;
 
-use crate::agent::assignment::Assignment;
-use crate::agent::engine::{Part, Server};
-use crate::agent::member::Member;
+use crate::agent::assignment::MemberAssignment;
+use crate::agent::engine::{EngineRole, ServerHandle};
+use crate::agent::member_state::LocalMember;
 
 /// Updates the objects that an earlier release created in the engine. If that fails, the engine serves as before.
-pub(super) async fn keep_up(assignment: &Assignment, server: &Server) {
+pub(super) async fn update_internal_objects(assignment: &MemberAssignment, server: &ServerHandle) {
     if let Err(error) = server
         .cluster
         .keep_up(&assignment.cluster().settings.master_username)
@@ -26,13 +26,16 @@ pub(super) async fn keep_up(assignment: &Assignment, server: &Server) {
     }
 }
 
-impl Member {
-    pub(super) async fn start_writer(&mut self, assignment: &Assignment) -> Result<(), StepError> {
+impl LocalMember {
+    pub(super) async fn start_writer(
+        &mut self,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         self.settle_upgrade(assignment).await?;
         if assignment.cluster().holds_files_of_source() {
             forget_slots(&self.paths.data())?;
         }
-        let part = self.part_of_writer(assignment).await?;
+        let part = self.role_of_writer(assignment).await?;
         self.start_engine(assignment, part).await?;
         self.begin_to_serve(assignment).await
     }
@@ -40,8 +43,8 @@ impl Member {
     /// Creates any missing database accounts, then records in the catalog that the engine is serving, which opens the endpoints.
     pub(super) async fn begin_to_serve(
         &mut self,
-        assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         let Some(server) = self.server() else {
             return Ok(());
         };
@@ -58,13 +61,13 @@ impl Member {
         {
             // Open the endpoints early: a client is waiting, and the engine has served with these accounts before.
             self.open_endpoints(assignment, &server).await?;
-            keep_up(assignment, &server).await;
+            update_internal_objects(assignment, &server).await;
             return Ok(());
         } else if takes_writes {
             if assignment.cluster().upgrades.unfinished {
                 server.cluster.renew_roles(self, assignment).await?;
             }
-            keep_up(assignment, &server).await;
+            update_internal_objects(assignment, &server).await;
             // Drop the blue/green publications and subscriptions that came with copied files: users cannot remove them.
             if assignment.cluster().holds_files_of_source()
                 && assignment.cluster().access.is_open()
@@ -78,9 +81,9 @@ impl Member {
 
     pub(super) async fn open_endpoints(
         &mut self,
-        assignment: &Assignment,
-        server: &Server,
-    ) -> Result<(), StepError> {
+        assignment: &MemberAssignment,
+        server: &ServerHandle,
+    ) -> Result<(), ReconcileError> {
         let settings = &assignment.cluster().settings;
         let is_first = assignment.cluster().credentials_applied.is_none();
         let takes_writes = self.takes_writes();
@@ -91,14 +94,14 @@ impl Member {
         let applied = assignment.member().parameters_applied.restarted(digest);
         assignment
             .change(&self.host, |cluster, at| {
-                let mut record = records::writer_serves(cluster, at, address)?;
-                record = records::parameters_taken(&record, at, &applied).unwrap_or(record);
+                let mut record = transitions::writer_serves(cluster, at, address)?;
+                record = transitions::parameters_taken(&record, at, &applied).unwrap_or(record);
                 if takes_writes {
                     record.replicates.take_if(|source| source.promoted);
                 }
                 if is_first {
                     record =
-                        records::credentials_taken(&record, at, &fingerprint).unwrap_or(record);
+                        transitions::credentials_taken(&record, at, &fingerprint).unwrap_or(record);
                 }
                 Some(record)
             })
@@ -108,25 +111,25 @@ impl Member {
     pub(super) fn takes_writes(&self) -> bool {
         self.engine
             .as_ref()
-            .is_some_and(|engine| engine.part == Part::Writes)
+            .is_some_and(|engine| engine.part == EngineRole::Writes)
     }
 
     /// Runs one periodic supervision pass over a running writer.
     pub(super) async fn supervise_writer(
         &mut self,
-        assignment: &Assignment,
-    ) -> Result<Progress, StepError> {
+        assignment: &MemberAssignment,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         let Some(server) = self.server() else {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         };
         if self.is_promoted(assignment) {
             return self
                 .promote_replica(assignment, &server)
                 .await
-                .map(|()| Progress::Done);
+                .map(|()| ReconcileOutcome::Done);
         }
         if self.keep_demotion(assignment, &server).await? {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         let is_promoting = assignment
             .cluster()
@@ -142,9 +145,9 @@ impl Member {
         let following = self.follow_source(assignment, &server).await?;
         if let Some(following) = &following
             && following.paused
-            && self.leaves_as_outgrown(assignment, &server).await?
+            && self.stops_for_higher_limits(assignment, &server).await?
         {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         let (lag_ms, trouble) = following.map_or((None, None), |f| (f.lag_ms, f.trouble));
         let detail = self.storage_trouble().or(trouble);
@@ -157,14 +160,14 @@ impl Member {
             detail,
         });
         if self.keep_version(assignment).await? {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         if self.keep_upgrade(assignment, &server).await? {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         self.keep_statistics(assignment, &server).await?;
         if self.crash_on_order().await || self.keep_password(assignment, &server).await? {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         self.keep_readers_equal(assignment, &server).await?;
         server.cluster.keep_logs().await?;
@@ -181,9 +184,9 @@ impl Member {
     /// Has the readers restart once the writer has logged a nondeterministic statement.
     async fn keep_readers_equal(
         &mut self,
-        assignment: &Assignment,
-        server: &Server,
-    ) -> Result<(), StepError> {
+        assignment: &MemberAssignment,
+        server: &ServerHandle,
+    ) -> Result<(), ReconcileError> {
         self.has_unrepeatable |= server.cluster.has_logged_unrepeatable().await?;
         if !self.has_unrepeatable {
             return Ok(());
@@ -204,7 +207,7 @@ impl Member {
     }
 
     /// Writes the running engine's version to the cluster's record, if the host had another version than the recorded one.
-    async fn keep_version(&self, assignment: &Assignment) -> Result<bool, StepError> {
+    async fn keep_version(&self, assignment: &MemberAssignment) -> Result<bool, ReconcileError> {
         let recorded = &assignment.cluster().settings.engine_version;
         let taken = self.engine.as_ref().map(|engine| &engine.version);
         let Some((taken, runs)) = taken.and_then(|t| Some((t, t.correction(recorded)?))) else {
@@ -213,7 +216,7 @@ impl Member {
         let (message, category) = taken.event("Database cluster");
         assignment
             .change_with_event(&self.host, Some((&message, category)), |cluster, at| {
-                records::version_taken(cluster, at, recorded, runs)
+                transitions::version_taken(cluster, at, recorded, runs)
             })
             .await?;
         Ok(true)
@@ -228,9 +231,9 @@ impl Member {
     /// Applies a master password that was asked for, once. A replica cluster keeps its source's.
     async fn keep_password(
         &self,
-        assignment: &Assignment,
-        server: &Server,
-    ) -> Result<bool, StepError> {
+        assignment: &MemberAssignment,
+        server: &ServerHandle,
+    ) -> Result<bool, ReconcileError> {
         let settings = &assignment.cluster().settings;
         let fingerprint = settings.master_verifier.fingerprint();
         let is_applied = assignment.cluster().credentials_applied.as_ref() == Some(&fingerprint);
@@ -245,7 +248,7 @@ impl Member {
         }
         assignment
             .change(&self.host, |cluster, at| {
-                records::credentials_taken(cluster, at, &fingerprint)
+                transitions::credentials_taken(cluster, at, &fingerprint)
             })
             .await?;
         Ok(true)
@@ -254,9 +257,9 @@ impl Member {
     /// Applies the requested parameters to the engine, and reports those in effect.
     pub(super) async fn keep_parameters(
         &mut self,
-        assignment: &Assignment,
-        server: &Server,
-    ) -> Result<Progress, StepError> {
+        assignment: &MemberAssignment,
+        server: &ServerHandle,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         let digest = assignment.parameters()?.digest;
         let members = assignment.reported_members();
         let engine = self.engine.as_ref();
@@ -276,23 +279,23 @@ impl Member {
         server.sql.keep_password_users().await?;
         let taken = server.sql.settings_taken().await?;
         let applied =
-            ParametersApplied::of(digest, taken, Some(&assignment.groups()), &self.withheld);
+            ParameterApplyState::of(digest, taken, Some(&assignment.groups()), &self.withheld);
         let before = &assignment.member().parameters_applied;
         if *before == applied {
-            return Ok(Progress::Steady);
+            return Ok(ReconcileOutcome::Steady);
         }
         let news = applied
-            .news(before)
+            .change_event_message(before)
             .map(|news| format!("DB instance {}: {news}", assignment.name()));
         let reported = news
             .as_deref()
             .map(|news| (news, EventCategory::ConfigurationChange));
         assignment
             .change_with_event(&self.host, reported, |cluster, at| {
-                records::parameters_taken(cluster, at, &applied)
+                transitions::parameters_taken(cluster, at, &applied)
             })
             .await?;
-        Ok(Progress::Done)
+        Ok(ReconcileOutcome::Done)
     }
 }
 

@@ -4,22 +4,22 @@ use std::collections::BTreeSet;
 
 use rand::RngExt;
 
-use quorate_backup::{BASE_PAUSE_MS, Base, decide_expiry, is_base_due, retention_start};
+use quorate_backup::{BASE_PAUSE_MS, BaseBackup, decide_expiry, is_base_due, retention_start};
 use quorate_base::UnixMillis;
-use quorate_control::{Plan, Stored, Txn};
+use quorate_control::{PlannedChange, StoredRecord, Txn};
 use quorate_rds::clusters::backup::{ArchiverDecision, bases_of, decide_archiver};
 use quorate_rds::clusters::model::{
-    Attempt, Cluster, ClusterBackup, ClusterSnapshot, ClusterStatus,
+    Cluster, ClusterBackup, ClusterSnapshot, ClusterStatus, VolumeCopyAttempt,
 };
 use quorate_rds::events::snapshot_event;
-use quorate_rds::model::{Desired, EventCategory, SnapshotStatus, resource_id};
+use quorate_rds::model::{DesiredState, EventCategory, SnapshotStatus, resource_id};
 use quorate_volume::protocol::Lsn;
 
-use crate::controller::World;
+use crate::controller::AuroraControllerInputs;
 use crate::controller::snapshot::readers_of;
-use crate::controller::trial::plan_trial;
-use crate::decide::transfer::{ReadingWay, decide_reading};
-use crate::decide::trial::is_trusted;
+use crate::controller::trial_restore::plan_trial;
+use crate::decide::trial_restore::is_trusted;
+use crate::decide::volume_copy::{VolumeReadMethod, decide_reading};
 
 const DAY_MS: u64 = 86_400_000;
 /// How long a cluster's first automated snapshot waits for a DB instance. A clone usually gets one at once, and its writer would
@@ -27,7 +27,10 @@ const DAY_MS: u64 = 86_400_000;
 const INSTANCE_WAIT_MS: u64 = 20_000;
 
 /// Plans the next change to an Aurora cluster's automated backups, if one is due.
-pub(crate) fn plan_backup(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(crate) fn plan_backup(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
     let Some(backup) = world.backup_of(&cluster.resource_id) else {
         return plan_record(world, stored);
@@ -40,15 +43,18 @@ pub(crate) fn plan_backup(world: &World, stored: &Stored<Cluster>) -> Option<Pla
 }
 
 /// Whether a cluster's log should be archived for automated backups.
-pub(super) fn is_wanted(world: &World, cluster: &Cluster) -> bool {
+pub(super) fn is_wanted(world: &AuroraControllerInputs, cluster: &Cluster) -> bool {
     world.aurora.backs_up
-        && cluster.desired != Desired::Deleted
+        && cluster.desired != DesiredState::Deleted
         && cluster.created
         && cluster.restore.is_none()
 }
 
-fn plan_record(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
-    is_wanted(world, &stored.record).then(|| Plan {
+fn plan_record(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
+    is_wanted(world, &stored.record).then(|| PlannedChange {
         txn: Txn::new()
             .insert(&stored.record.resource_id, &ClusterBackup::default())
             .require(stored),
@@ -57,10 +63,10 @@ fn plan_record(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
 }
 
 fn plan_archiver(
-    world: &World,
-    stored: &Stored<Cluster>,
-    backup: &Stored<ClusterBackup>,
-) -> Option<Plan> {
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+    backup: &StoredRecord<ClusterBackup>,
+) -> Option<PlannedChange> {
     let archiver = backup.record.archiver.as_ref();
     let decision = decide_archiver(
         archiver,
@@ -74,7 +80,7 @@ fn plan_archiver(
         ArchiverDecision::Over(why) => (archiver?.failed(why.clone(), world.now), why),
         ArchiverDecision::Begin { node, number } => {
             let what = format!("attempt {number} on {node}");
-            let next = Attempt {
+            let next = VolumeCopyAttempt {
                 number,
                 node,
                 since: world.now,
@@ -91,7 +97,7 @@ fn plan_archiver(
         archiver: Some(next),
         ..backup.record.clone()
     };
-    Some(Plan {
+    Some(PlannedChange {
         txn: Txn::new().replace(backup, &record).require(stored),
         what: format!("cluster {}: archiving its log: {what}", stored.id),
     })
@@ -99,25 +105,25 @@ fn plan_archiver(
 
 /// The automated snapshots of a cluster.
 fn automated<'a>(
-    world: &'a World,
+    world: &'a AuroraControllerInputs,
     resource_id: &'a str,
-) -> impl Iterator<Item = &'a Stored<ClusterSnapshot>> {
+) -> impl Iterator<Item = &'a StoredRecord<ClusterSnapshot>> {
     world
         .snapshots
         .indexed(resource_id)
         .filter(|snapshot| snapshot.record.automated)
 }
 
-pub(super) fn bases(world: &World, resource_id: &str) -> Vec<Base<Lsn>> {
+pub(super) fn bases(world: &AuroraControllerInputs, resource_id: &str) -> Vec<BaseBackup<Lsn>> {
     let snapshots = world.snapshots.indexed(resource_id);
     bases_of(snapshots.map(|s| (s.id.as_str(), &s.record)), resource_id)
 }
 
 fn plan_base(
-    world: &World,
-    stored: &Stored<Cluster>,
-    backup: &Stored<ClusterBackup>,
-) -> Option<Plan> {
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+    backup: &StoredRecord<ClusterBackup>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
     let is_free =
         cluster.status == ClusterStatus::Available && !world.is_snapshotted(&cluster.resource_id);
@@ -132,7 +138,7 @@ fn plan_base(
     bases.retain(|base| is_trusted(&backup.record, base));
     let window = &cluster.settings.backup_window;
     let is_due = match decide_reading(cluster) {
-        ReadingWay::BesideWriter => is_base_due(
+        VolumeReadMethod::BesideWriter => is_base_due(
             &backup.record.chains,
             &bases,
             began.max(),
@@ -140,12 +146,12 @@ fn plan_base(
             world.now,
         ),
         // Without a writer the data does not change, so one snapshot is enough.
-        ReadingWay::AtOwnEpoch => {
+        VolumeReadMethod::AtOwnEpoch => {
             world.now.millis_since(cluster.created_at) >= INSTANCE_WAIT_MS
                 && began
                     .all(|(at, is_failed)| is_failed && world.now.millis_since(at) >= BASE_PAUSE_MS)
         }
-        ReadingWay::NotYet => false,
+        VolumeReadMethod::NotYet => false,
     };
     if !is_due {
         return None;
@@ -160,7 +166,7 @@ fn plan_base(
         .put(&event_id, &event)
         .require(stored);
     let what = format!("cluster {}: {id} is requested", stored.id);
-    Some(Plan { txn, what })
+    Some(PlannedChange { txn, what })
 }
 
 pub(super) fn base(cluster: &Cluster, id: &str, now: UnixMillis) -> ClusterSnapshot {
@@ -189,7 +195,7 @@ pub(super) fn base(cluster: &Cluster, id: &str, now: UnixMillis) -> ClusterSnaps
 
 /// An unused name for an automated snapshot, in AWS's form, as in `rds:books-2026-11-24-03-15`. It gets more digits if an earlier
 /// cluster's snapshot has that name.
-fn free_name(world: &World, cluster: &str) -> Option<String> {
+fn free_name(world: &AuroraControllerInputs, cluster: &str) -> Option<String> {
     let minute: String = world.now.to_iso8601().chars().take(16).collect();
     let name = format!("rds:{cluster}-{}", minute.replace(['T', ':'], "-"));
     let is_free = |name: &String| !world.snapshots.iter().any(|other| other.id == *name);
@@ -200,11 +206,11 @@ fn free_name(world: &World, cluster: &str) -> Option<String> {
 }
 
 /// Whether a restore reads a cluster's automated backups: none of them is deleted meanwhile.
-fn is_restored_from(world: &World, resource_id: &str) -> bool {
+fn is_restored_from(world: &AuroraControllerInputs, resource_id: &str) -> bool {
     let is_own = |id: &str| automated(world, resource_id).any(|snapshot| snapshot.id == id);
     world.clusters.iter().any(|other| {
         let is_over = other.record.status == ClusterStatus::IncompatibleRestore
-            || other.record.desired == Desired::Deleted;
+            || other.record.desired == DesiredState::Deleted;
         let restore = other.record.restore.as_ref().filter(|_| !is_over);
         restore.is_some_and(|restore| {
             restore.source_backup() == Some(resource_id)
@@ -213,9 +219,13 @@ fn is_restored_from(world: &World, resource_id: &str) -> bool {
     })
 }
 
-fn plan_expiry(world: &World, cluster: &Cluster, backup: &Stored<ClusterBackup>) -> Option<Plan> {
+fn plan_expiry(
+    world: &AuroraControllerInputs,
+    cluster: &Cluster,
+    backup: &StoredRecord<ClusterBackup>,
+) -> Option<PlannedChange> {
     let id = &cluster.resource_id;
-    if cluster.desired == Desired::Deleted {
+    if cluster.desired == DesiredState::Deleted {
         return plan_end_of_base(world, id);
     }
     if is_restored_from(world, id) || backup.record.trials.running.is_some() {
@@ -227,7 +237,7 @@ fn plan_expiry(world: &World, cluster: &Cluster, backup: &Stored<ClusterBackup>)
     let start = retention_start(chains, &bases, world.now);
     let expired = decide_expiry(chains, &bases, days, start);
     let mut expired = expired.unwrap_or_default();
-    let is_superseded = |snapshot: &Stored<ClusterSnapshot>| {
+    let is_superseded = |snapshot: &StoredRecord<ClusterSnapshot>| {
         let newer = bases
             .iter()
             .any(|base| base.at > snapshot.record.created_at);
@@ -262,7 +272,7 @@ fn plan_expiry(world: &World, cluster: &Cluster, backup: &Stored<ClusterBackup>)
         txn = txn.replace(snapshot, &deleting(&snapshot.record));
     }
     let what = format!("cluster {}: removing old backups: {:?}", id, expired.bases);
-    Some(Plan { txn, what })
+    Some(PlannedChange { txn, what })
 }
 
 fn deleting(snapshot: &ClusterSnapshot) -> ClusterSnapshot {
@@ -273,17 +283,20 @@ fn deleting(snapshot: &ClusterSnapshot) -> ClusterSnapshot {
 }
 
 /// Cancels a base snapshot in progress, so that the cluster's deletion does not wait for it.
-fn plan_end_of_base(world: &World, resource_id: &str) -> Option<Plan> {
+fn plan_end_of_base(world: &AuroraControllerInputs, resource_id: &str) -> Option<PlannedChange> {
     let mut taken = automated(world, resource_id);
     let taken = taken.find(|s| s.record.status == SnapshotStatus::Creating)?;
-    Some(Plan {
+    Some(PlannedChange {
         txn: Txn::new().replace(taken, &deleting(&taken.record)),
         what: format!("snapshot {}: its cluster is deleted", taken.id),
     })
 }
 
 /// Plans the next step for the automated backups of a deleted cluster: they are deleted too.
-pub(crate) fn plan_backup_removal(world: &World, backup: &Stored<ClusterBackup>) -> Option<Plan> {
+pub(crate) fn plan_backup_removal(
+    world: &AuroraControllerInputs,
+    backup: &StoredRecord<ClusterBackup>,
+) -> Option<PlannedChange> {
     let id = &backup.id;
     if world.cluster_of(id).is_some() || is_restored_from(world, id) {
         return None;
@@ -299,8 +312,9 @@ pub(crate) fn plan_backup_removal(world: &World, backup: &Stored<ClusterBackup>)
     let chains = std::mem::take(&mut record.chains);
     let runs = chains.into_iter().flat_map(|chain| chain.runs);
     record.going.extend(runs.map(|run| run.folder));
-    let staying =
-        |snapshot: &&&Stored<ClusterSnapshot>| snapshot.record.status != SnapshotStatus::Deleting;
+    let staying = |snapshot: &&&StoredRecord<ClusterSnapshot>| {
+        snapshot.record.status != SnapshotStatus::Deleting
+    };
     if record != backup.record || left.iter().any(|snapshot| staying(&snapshot)) {
         let txn = left
             .iter()
@@ -309,9 +323,9 @@ pub(crate) fn plan_backup_removal(world: &World, backup: &Stored<ClusterBackup>)
                 txn.replace(snapshot, &deleting(&snapshot.record))
             });
         let what = format!("volume {id}: removing its automated backups");
-        return Some(Plan { txn, what });
+        return Some(PlannedChange { txn, what });
     }
-    (left.is_empty() && record.going.is_empty()).then(|| Plan {
+    (left.is_empty() && record.going.is_empty()).then(|| PlannedChange {
         txn: Txn::new().remove(backup),
         what: format!("volume {id}: its automated backups were removed"),
     })

@@ -1,14 +1,14 @@
 //! Plans the Aurora controller's next change to a cluster's catalog record.
 
-use quorate_control::{Plan, Stored, Txn};
-use quorate_rds::clusters::model::{Cluster, Volume};
-use quorate_rds::clusters::records;
+use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_rds::clusters::model::{Cluster, VolumeRecord};
+use quorate_rds::clusters::transitions;
 use quorate_rds::events::{cluster_event, instance_event};
-use quorate_rds::model::{Desired, EventCategory};
+use quorate_rds::model::{DesiredState, EventCategory};
 
-use crate::controller::World;
+use crate::controller::AuroraControllerInputs;
 use crate::controller::volume::plan_creation;
-use crate::controller::{member, modify, pause, restore, snapshot, status, upgrade, writer};
+use crate::controller::{auto_pause, member, modify, restore, snapshot, status, upgrade, writer};
 
 /// An event to emit for a change of the cluster or of one of its members.
 pub(super) struct EventDraft<'a> {
@@ -40,17 +40,20 @@ impl<'a> EventDraft<'a> {
 }
 
 /// Plans the most urgent change that is due to an Aurora cluster, if any.
-pub(crate) fn plan_cluster(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
-    if stored.record.desired == Desired::Deleted && stored.record.members.is_empty() {
+pub(crate) fn plan_cluster(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
+    if stored.record.desired == DesiredState::Deleted && stored.record.members.is_empty() {
         let is_read = restore::is_read(world, &stored.record);
         return (!is_read).then(|| plan_removal(world, stored));
     }
     plan_creation(world, stored)
         .or_else(|| restore::plan_restore(world, stored))
         .or_else(|| status::plan_unwritable(world, stored))
-        .or_else(|| pause::plan_pauses(world, stored))
+        .or_else(|| auto_pause::plan_pauses(world, stored))
         .or_else(|| writer::plan_writer(world, stored))
-        .or_else(|| member::plan_silence(world, stored))
+        .or_else(|| member::plan_unresponsive_members(world, stored))
         .or_else(|| member::plan_departure(world, stored))
         .or_else(|| member::plan_placement(world, stored))
         .or_else(|| upgrade::plan_upgrade(world, stored))
@@ -63,20 +66,30 @@ pub(crate) fn plan_cluster(world: &World, stored: &Stored<Cluster>) -> Option<Pl
 
 /// Plans writing the cluster's record, the records derived from it, and events.
 pub(super) fn change(
-    world: &World,
-    stored: &Stored<Cluster>,
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
     record: &Cluster,
     events: &[EventDraft<'_>],
     what: &str,
-) -> Plan {
-    Plan {
-        txn: add_event(world, &stored.id, records::change(stored, record), events),
+) -> PlannedChange {
+    PlannedChange {
+        txn: add_event(
+            world,
+            &stored.id,
+            transitions::change(stored, record),
+            events,
+        ),
         what: format!("cluster {}: {what}", stored.id),
     }
 }
 
 /// Adds events to a transaction. `cluster` is the identifier that the events use.
-pub(super) fn add_event(world: &World, cluster: &str, txn: Txn, events: &[EventDraft<'_>]) -> Txn {
+pub(super) fn add_event(
+    world: &AuroraControllerInputs,
+    cluster: &str,
+    txn: Txn,
+    events: &[EventDraft<'_>],
+) -> Txn {
     events.iter().fold(txn, |txn, events| {
         let owner = &world.config.owner;
         let (id, event) = match events.member {
@@ -91,10 +104,10 @@ pub(super) fn add_event(world: &World, cluster: &str, txn: Txn, events: &[EventD
 
 /// Removes a deleted cluster with its endpoints and its volume once it has no members. Nodes drop the segments of volumes that
 /// are not in the catalog.
-fn plan_removal(world: &World, stored: &Stored<Cluster>) -> Plan {
-    let txn = records::removal(stored).discard::<Volume>(&stored.record.resource_id);
+fn plan_removal(world: &AuroraControllerInputs, stored: &StoredRecord<Cluster>) -> PlannedChange {
+    let txn = transitions::removal(stored).discard::<VolumeRecord>(&stored.record.resource_id);
     let event = EventDraft::cluster("DB cluster deleted", EventCategory::Deletion);
-    Plan {
+    PlannedChange {
         txn: add_event(world, &stored.id, txn, &[event]),
         what: format!("cluster {}: removed", stored.id),
     }

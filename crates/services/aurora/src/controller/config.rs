@@ -7,7 +7,7 @@ const REPLACE_AFTER_MS: u64 = 300_000;
 
 /// The configuration of the cluster controller.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AuroraConfig {
+pub struct AuroraControllerConfig {
     /// How long a node may be unresponsive before its segments and its readers are rebuilt elsewhere.
     pub replace_after_ms: u64,
     /// Whether volumes' logs are archived and automated snapshots taken.
@@ -16,11 +16,11 @@ pub struct AuroraConfig {
     pub group_bytes: u64,
 }
 
-impl AuroraConfig {
+impl AuroraControllerConfig {
     /// Creates a configuration with protection groups of `group_bytes`.
     #[must_use]
-    pub fn new(replace_after_ms: u64, group_bytes: u64) -> AuroraConfig {
-        AuroraConfig {
+    pub fn new(replace_after_ms: u64, group_bytes: u64) -> AuroraControllerConfig {
+        AuroraControllerConfig {
             replace_after_ms,
             backs_up: true,
             group_bytes,
@@ -33,8 +33,8 @@ impl AuroraConfig {
     }
 }
 
-impl Default for AuroraConfig {
-    fn default() -> AuroraConfig {
-        AuroraConfig::new(REPLACE_AFTER_MS, GROUP_BYTES)
+impl Default for AuroraControllerConfig {
+    fn default() -> AuroraControllerConfig {
+        AuroraControllerConfig::new(REPLACE_AFTER_MS, GROUP_BYTES)
     }
 }

@@ -1,18 +1,21 @@
 //! Plans the placement of a cluster's instances on nodes, and their removal.
 
 use quorate_base::{NodeId, UnixMillis, ZoneName};
-use quorate_control::{Plan, Stored};
-use quorate_rds::clusters::model::{Cluster, ClusterMember, MemberDesired, MemberName};
-use quorate_rds::clusters::records::{self, set_state};
-use quorate_rds::decide::placement::{NodeFacts, decide_placement};
-use quorate_rds::model::{Desired, EventCategory, MemberState};
+use quorate_control::{PlannedChange, StoredRecord};
+use quorate_rds::clusters::model::{Cluster, ClusterMember, MemberDesiredState, MemberNameRecord};
+use quorate_rds::clusters::transitions::{self, set_state};
+use quorate_rds::decide::placement::{PlacementCandidate, decide_placement};
+use quorate_rds::model::{DesiredState, EventCategory, MemberState};
 
-use crate::controller::World;
+use crate::controller::AuroraControllerInputs;
 use crate::controller::cluster::{EventDraft, add_event, change};
 
 /// Takes Aurora members on unresponsive nodes out of the endpoints, by marking them as `Building`. Their agents report `Running`
 /// again when the nodes are back.
-pub(super) fn plan_silence(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_unresponsive_members(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let mut record = stored.record.clone();
     let mut silent = Vec::new();
     for (id, member) in &mut record.members {
@@ -34,12 +37,17 @@ pub(super) fn plan_silence(world: &World, stored: &Stored<Cluster>) -> Option<Pl
 
 /// Removes a deleted member from the cluster once its node has cleaned it up, or is down. A node that is down cleans up when it
 /// returns.
-pub(super) fn plan_departure(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_departure(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
     let gone = |(id, member): &(&String, &ClusterMember)| match &member.node {
         // A deleted member without a node has already been cleaned up, so remove it even if other members were added since.
-        None => member.desired == MemberDesired::Deleted,
-        Some(node) => !world.roster.is_alive(node) && records::may_let_go(cluster, id),
+        None => member.desired == MemberDesiredState::Deleted,
+        Some(node) => {
+            !world.roster.is_alive(node) && transitions::may_stop_deleted_member(cluster, id)
+        }
     };
     let (id, _) = cluster.members.iter().find(gone)?;
     let mut record = cluster.clone();
@@ -54,25 +62,28 @@ pub(super) fn plan_departure(world: &World, stored: &Stored<Cluster>) -> Option<
         record.failover = None;
         record.epoch = cluster.epoch.next();
     }
-    let txn = records::change(stored, &record).discard::<MemberName>(id);
+    let txn = transitions::change(stored, &record).discard::<MemberNameRecord>(id);
     let events = [EventDraft::member(
         id,
         "DB instance deleted",
         EventCategory::Deletion,
     )];
-    Some(Plan {
+    Some(PlannedChange {
         txn: add_event(world, &stored.id, txn, &events),
         what: format!("cluster {}: {id} is gone", stored.id),
     })
 }
 
 /// Places a member that has no node. Also moves a reader whose node has long been down, or is being decommissioned.
-pub(super) fn plan_placement(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_placement(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
-    if cluster.desired != Desired::Running {
+    if cluster.desired != DesiredState::Running {
         return None;
     }
-    let wanted = |member: &ClusterMember| member.desired == MemberDesired::Running;
+    let wanted = |member: &ClusterMember| member.desired == MemberDesiredState::Running;
     for (id, member) in cluster.members.iter().filter(|(_, member)| wanted(member)) {
         let node = match &member.node {
             None => for_member(world, cluster, id, member),
@@ -80,7 +91,7 @@ pub(super) fn plan_placement(world: &World, stored: &Stored<Cluster>) -> Option<
                 if !cluster.is_writer(id)
                     && world.roster.unfit_ms(away) >= world.aurora.replace_after_ms =>
             {
-                elsewhere(world, cluster, away)
+                replacement_node(world, cluster, away)
             }
             Some(_) => None,
         };
@@ -108,7 +119,7 @@ pub(super) fn place(member: &mut ClusterMember, node: NodeId, now: UnixMillis) {
 
 /// Chooses a member's node: one in the zone asked for; else in a zone that has no other member of the cluster; else any.
 fn for_member(
-    world: &World,
+    world: &AuroraControllerInputs,
     cluster: &Cluster,
     id: &str,
     member: &ClusterMember,
@@ -126,7 +137,11 @@ fn for_member(
 
 /// Chooses a new node for a member whose node is down or leaving. Prefers a zone without a member of the cluster, then another
 /// zone, then any other node.
-pub(super) fn elsewhere(world: &World, cluster: &Cluster, away: &NodeId) -> Option<NodeId> {
+pub(super) fn replacement_node(
+    world: &AuroraControllerInputs,
+    cluster: &Cluster,
+    away: &NodeId,
+) -> Option<NodeId> {
     let mut places = places(world, cluster);
     places.retain(|place| place.node != *away);
     let nodes = cluster.members.values().filter_map(|m| m.node.as_ref());
@@ -136,6 +151,6 @@ pub(super) fn elsewhere(world: &World, cluster: &Cluster, away: &NodeId) -> Opti
         .or_else(|| decide_placement(&places, None, &[]))
 }
 
-fn places(world: &World, cluster: &Cluster) -> Vec<NodeFacts> {
+fn places(world: &AuroraControllerInputs, cluster: &Cluster) -> Vec<PlacementCandidate> {
     world.mount_places(&cluster.settings.engine_version)
 }

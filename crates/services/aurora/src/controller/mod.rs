@@ -2,28 +2,28 @@
 //!
 //! Turns decisions into transactions. Each is conditional on the record that it was decided on.
 
+mod auto_pause;
 mod backup;
 mod cluster;
 mod config;
+mod inputs;
 mod member;
 mod modify;
-mod pause;
+mod reconcile;
 mod rename;
 mod restore;
-mod run;
 mod snapshot;
+mod snapshot_cleanup;
 mod status;
-mod trial;
+mod trial_restore;
 mod upgrade;
-mod upkeep;
 mod volume;
-mod world;
 mod writer;
 
-pub use config::AuroraConfig;
-pub use run::AuroraController;
-pub use upkeep::run_snapshot_upkeep;
-pub(crate) use world::World;
+pub use config::AuroraControllerConfig;
+pub(crate) use inputs::AuroraControllerInputs;
+pub use reconcile::AuroraController;
+pub use snapshot_cleanup::run_snapshot_upkeep;
 
 #[cfg(test)]
 mod tests;

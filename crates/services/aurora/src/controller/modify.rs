@@ -1,20 +1,23 @@
 //! Applies an Aurora cluster's pending modifications once they are due.
 
 use quorate_base::is_within_window;
-use quorate_control::{EndpointAddress, Plan, Stored, Txn};
-use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesired, MemberOrder};
-use quorate_rds::clusters::records::{move_endpoint, writer_endpoint_id};
-use quorate_rds::model::{Desired, EventCategory, Status};
+use quorate_control::{EndpointAddress, PlannedChange, StoredRecord, Txn};
+use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesiredState, MemberOperation};
+use quorate_rds::clusters::transitions::{move_endpoint, writer_endpoint_id};
+use quorate_rds::model::{DesiredState, EventCategory, InstanceStatus};
 use quorate_rds::offerings::is_minor_upgrade;
 
-use crate::controller::World;
+use crate::controller::AuroraControllerInputs;
 use crate::controller::cluster::{EventDraft, change};
 use crate::controller::rename::{rename_cluster, rename_member};
 
 /// Plans the next step of applying a cluster's pending modifications.
-pub(super) fn plan_modification(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_modification(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
-    if cluster.desired == Desired::Deleted {
+    if cluster.desired == DesiredState::Deleted {
         return None;
     }
     let due = cluster.pending.apply_now
@@ -30,18 +33,24 @@ pub(super) fn plan_modification(world: &World, stored: &Stored<Cluster>) -> Opti
         .or_else(|| take_member_changes(world, stored))
 }
 
-fn take_password(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+fn take_password(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let mut record = stored.record.clone();
     let verifier = record.pending.master_verifier.take()?;
     record.ask_password(verifier);
     settle_pending(&mut record);
-    if record.desired == Desired::Running {
+    if record.desired == DesiredState::Running {
         record.status = ClusterStatus::ResettingMasterCredentials;
     }
     Some(change(world, stored, &record, &[], "new master password"))
 }
 
-fn take_token_logins(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+fn take_token_logins(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let mut record = stored.record.clone();
     record.settings.iam_authentication = record.pending.iam_authentication.take()?;
     settle_pending(&mut record);
@@ -55,11 +64,14 @@ fn take_token_logins(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
 }
 
 /// Records a later minor version in the cluster's settings, and restarts every member so that it runs that version.
-fn take_minor_version(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+fn take_minor_version(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     use ClusterStatus::{Available, Modifying, Renaming, Upgrading};
     let cluster = &stored.record;
     let is_able = matches!(cluster.status, Available | Modifying | Renaming | Upgrading)
-        && cluster.desired == Desired::Running
+        && cluster.desired == DesiredState::Running
         && cluster.upgrades.present.is_none();
     let mut record = cluster.clone();
     let to = record.pending.minor_version.take_if(|_| is_able)?;
@@ -74,17 +86,20 @@ fn take_minor_version(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     record.settings.version_asked = None;
     record.status = Upgrading;
     let members = record.members.values_mut();
-    for member in members.filter(|m| m.desired == MemberDesired::Running) {
-        member.order = Some(MemberOrder::Reboot);
-        if member.status == Status::Available {
-            member.status = Status::Upgrading;
+    for member in members.filter(|m| m.desired == MemberDesiredState::Running) {
+        member.order = Some(MemberOperation::Reboot);
+        if member.status == InstanceStatus::Available {
+            member.status = InstanceStatus::Upgrading;
         }
     }
     let events = [EventDraft::cluster(&message, EventCategory::Maintenance)];
     Some(change(world, stored, &record, &events, &message))
 }
 
-fn take_port(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+fn take_port(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let mut record = stored.record.clone();
     let at = record.pending.endpoint.take()?;
     let others = std::mem::take(&mut record.pending.other_endpoints);
@@ -112,10 +127,13 @@ fn take_port(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
 }
 
 /// Whether an Aurora member in this status accepts modifications. One that fails to start does, because a change may fix it.
-fn is_settled(status: Status) -> bool {
+fn is_settled(status: InstanceStatus) -> bool {
     matches!(
         status,
-        Status::Available | Status::Renaming | Status::Failed | Status::IncompatibleParameters
+        InstanceStatus::Available
+            | InstanceStatus::Renaming
+            | InstanceStatus::Failed
+            | InstanceStatus::IncompatibleParameters
     )
 }
 
@@ -123,10 +141,13 @@ fn settle_pending(record: &mut Cluster) {
     record.pending.apply_now &= !record.pending.is_empty();
 }
 
-fn take_member_changes(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+fn take_member_changes(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
     let due = cluster.members.iter().find(|(_, member)| {
-        member.desired == MemberDesired::Running
+        member.desired == MemberDesiredState::Running
             && !member.pending.is_empty()
             && is_settled(member.status)
             && (member.pending.apply_now || is_within_window(&member.maintenance_window, world.now))
@@ -140,8 +161,8 @@ fn take_member_changes(world: &World, stored: &Stored<Cluster>) -> Option<Plan> 
     let pending = std::mem::take(&mut changed.pending);
     changed.class = pending.class?;
     // A class change always needs a restart, even if the parameters stay the same.
-    changed.order = Some(MemberOrder::Reboot);
-    changed.status = Status::Modifying;
+    changed.order = Some(MemberOperation::Reboot);
+    changed.status = InstanceStatus::Modifying;
     let message = "Applying modification to the DB instance";
     let events = [EventDraft::member(
         id,

@@ -1,15 +1,19 @@
 //! Renames clusters and members: the record and everything that names it change in one transaction. Files on disk are named by
 //! resource id, and do not move.
 
-use quorate_control::{Plan, Stored};
-use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberName};
-use quorate_rds::clusters::records;
-use quorate_rds::model::{EventCategory, Instance, Status};
+use quorate_control::{PlannedChange, StoredRecord};
+use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberNameRecord};
+use quorate_rds::clusters::transitions;
+use quorate_rds::model::{EventCategory, Instance, InstanceStatus};
 
-use crate::controller::World;
+use crate::controller::AuroraControllerInputs;
 use crate::controller::cluster::{EventDraft, add_event, change};
 
-pub(super) fn rename_cluster(world: &World, stored: &Stored<Cluster>, new_id: &str) -> Plan {
+pub(super) fn rename_cluster(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+    new_id: &str,
+) -> PlannedChange {
     let mut record = stored.record.clone();
     record.pending.new_id = None;
     record.pending.apply_now &= !record.pending.is_empty();
@@ -23,25 +27,25 @@ pub(super) fn rename_cluster(world: &World, stored: &Stored<Cluster>, new_id: &s
     }
     let message = format!("Renamed DB cluster from {} to {new_id}", stored.id);
     let events = [EventDraft::cluster(&message, EventCategory::Notification)];
-    let txn = records::renaming(stored, new_id, &record);
-    Plan {
+    let txn = transitions::renaming(stored, new_id, &record);
+    PlannedChange {
         txn: add_event(world, new_id, txn, &events),
         what: format!("cluster {}: renamed to {new_id}", stored.id),
     }
 }
 
 pub(super) fn rename_member(
-    world: &World,
-    stored: &Stored<Cluster>,
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
     id: &str,
     new_id: &str,
-) -> Plan {
+) -> PlannedChange {
     let mut record = stored.record.clone();
     if let Some(member) = record.members.get_mut(id) {
         member.pending.new_id = None;
         member.pending.apply_now &= !member.pending.is_empty();
-        if member.status == Status::Renaming {
-            member.status = Status::Available;
+        if member.status == InstanceStatus::Renaming {
+            member.status = InstanceStatus::Available;
         }
     }
     if world.is_instance_id_taken(new_id) {
@@ -54,7 +58,7 @@ pub(super) fn rename_member(
         return change(world, stored, &record, &events, "not renamed");
     }
     record.rename_member(id, new_id);
-    let name = MemberName {
+    let name = MemberNameRecord {
         cluster: record.resource_id.clone(),
     };
     let message = format!("Renamed instance from {id} to {new_id}");
@@ -63,11 +67,11 @@ pub(super) fn rename_member(
         &message,
         EventCategory::Notification,
     )];
-    let txn = records::change(stored, &record)
-        .discard::<MemberName>(id)
+    let txn = transitions::change(stored, &record)
+        .discard::<MemberNameRecord>(id)
         .insert(new_id, &name)
         .require_absent::<Instance>(new_id);
-    Plan {
+    PlannedChange {
         txn: add_event(world, &stored.id, txn, &events),
         what: format!("cluster {}: {id} renamed to {new_id}", stored.id),
     }

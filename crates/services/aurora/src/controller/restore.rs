@@ -1,15 +1,15 @@
 //! Plans the filling of a cluster's volume from a snapshot or from another cluster's volume.
 
-use quorate_control::{Plan, Stored, Txn};
-use quorate_rds::clusters::model::{Attempt, Cluster, ClusterRestore, ClusterStatus};
-use quorate_rds::clusters::records;
-use quorate_rds::model::{Desired, EventCategory};
+use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_rds::clusters::model::{Cluster, ClusterRestore, ClusterStatus, VolumeCopyAttempt};
+use quorate_rds::clusters::transitions;
+use quorate_rds::model::{DesiredState, EventCategory};
 
-use crate::controller::World;
+use crate::controller::AuroraControllerInputs;
 use crate::controller::cluster::{EventDraft, change};
 use crate::controller::snapshot::{open_reading, readers_of};
-use crate::decide::transfer::{
-    ReadingWay, TransferDecision, TransferFacts, decide_reading, decide_transfer,
+use crate::decide::volume_copy::{
+    VolumeCopyDecision, VolumeCopyInputs, VolumeReadMethod, decide_reading, decide_transfer,
 };
 
 const NO_VOLUME: &str = "its volume could not be placed";
@@ -17,27 +17,32 @@ const NO_SOURCE: &str = "the source DB cluster no longer exists";
 const NO_READING: &str = "the source DB cluster has no running writer";
 
 /// The next step of a restore that is not over.
-pub(super) fn plan_restore(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_restore(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
     let restore = cluster
         .restore
         .as_ref()
         .filter(|_| !cluster.awaits_seed())?;
-    if cluster.desired != Desired::Running || cluster.status == ClusterStatus::IncompatibleRestore {
+    if cluster.desired != DesiredState::Running
+        || cluster.status == ClusterStatus::IncompatibleRestore
+    {
         return None;
     }
     let source = restore.source_cluster().map(|id| world.cluster_of(id));
     let way = match source {
-        None => Ok(ReadingWay::BesideWriter),
+        None => Ok(VolumeReadMethod::BesideWriter),
         Some(None) => Err(NO_SOURCE),
         Some(Some(source)) => match decide_reading(&source.record) {
-            ReadingWay::NotYet => Err(NO_READING),
+            VolumeReadMethod::NotYet => Err(NO_READING),
             way => Ok(way),
         },
     };
     let placed = world.volumes.get(&cluster.resource_id).is_some();
     let waits_for = way.err().or((!placed).then_some(NO_VOLUME));
-    let decision = decide_transfer(&TransferFacts {
+    let decision = decide_transfer(&VolumeCopyInputs {
         attempt: restore.attempt.as_ref(),
         asked_at: restore.asked_at,
         nodes: &readers_of(world, stored),
@@ -46,13 +51,13 @@ pub(super) fn plan_restore(world: &World, stored: &Stored<Cluster>) -> Option<Pl
         now: world.now,
     });
     match decision {
-        TransferDecision::Wait => None,
-        TransferDecision::Over(why) => {
+        VolumeCopyDecision::Wait => None,
+        VolumeCopyDecision::Over(why) => {
             let attempt = restore.attempt.as_ref()?.failed(why.clone(), world.now);
             let record = with_attempt(cluster, restore, attempt);
             Some(change(world, stored, &record, &[], &why))
         }
-        TransferDecision::Fail(why) => {
+        VolumeCopyDecision::Fail(why) => {
             let mut record = cluster.clone();
             record.status = ClusterStatus::IncompatibleRestore;
             record.status_detail = Some(why.clone());
@@ -60,9 +65,9 @@ pub(super) fn plan_restore(world: &World, stored: &Stored<Cluster>) -> Option<Pl
             let events = [EventDraft::cluster(&message, EventCategory::Failure)];
             Some(change(world, stored, &record, &events, &message))
         }
-        TransferDecision::Begin { node, number } => {
+        VolumeCopyDecision::Begin { node, number } => {
             let what = format!("cluster {}: restore, attempt {number} on {node}", stored.id);
-            let attempt = Attempt {
+            let attempt = VolumeCopyAttempt {
                 number,
                 node,
                 since: world.now,
@@ -73,7 +78,7 @@ pub(super) fn plan_restore(world: &World, stored: &Stored<Cluster>) -> Option<Pl
                 percent: 0,
             };
             let txn = begin(world, stored, restore, attempt, way.ok()?)?;
-            Some(Plan { txn, what })
+            Some(PlannedChange { txn, what })
         }
     }
 }
@@ -81,11 +86,11 @@ pub(super) fn plan_restore(world: &World, stored: &Stored<Cluster>) -> Option<Pl
 /// Builds the transaction that begins an attempt to restore a cluster. It allocates an epoch for the target volume, and one for the
 /// source volume if that has no writer.
 fn begin(
-    world: &World,
-    stored: &Stored<Cluster>,
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
     restore: &ClusterRestore,
-    mut attempt: Attempt,
-    way: ReadingWay,
+    mut attempt: VolumeCopyAttempt,
+    way: VolumeReadMethod,
 ) -> Option<Txn> {
     let mut txn = Txn::new();
     if let Some(source) = restore.source_cluster() {
@@ -93,10 +98,14 @@ fn begin(
     }
     let mut record = with_attempt(&stored.record, restore, attempt);
     record.epoch = stored.record.epoch.next();
-    Some(records::change_in(txn, stored, &record))
+    Some(transitions::change_in(txn, stored, &record))
 }
 
-fn with_attempt(cluster: &Cluster, restore: &ClusterRestore, attempt: Attempt) -> Cluster {
+fn with_attempt(
+    cluster: &Cluster,
+    restore: &ClusterRestore,
+    attempt: VolumeCopyAttempt,
+) -> Cluster {
     Cluster {
         restore: Some(ClusterRestore {
             attempt: Some(attempt),
@@ -107,11 +116,11 @@ fn with_attempt(cluster: &Cluster, restore: &ClusterRestore, attempt: Attempt) -
 }
 
 /// Whether a snapshot or restore still reads this cluster's volume, which must be kept meanwhile.
-pub(super) fn is_read(world: &World, cluster: &Cluster) -> bool {
+pub(super) fn is_read(world: &AuroraControllerInputs, cluster: &Cluster) -> bool {
     let mut restores = world.clusters.iter().filter_map(|other| {
         let restore = other.record.restore.as_ref()?;
         let fails = other.record.status == ClusterStatus::IncompatibleRestore;
-        let is_over = fails || other.record.desired == Desired::Deleted;
+        let is_over = fails || other.record.desired == DesiredState::Deleted;
         restore.source_cluster().filter(|_| !is_over)
     });
     restores.any(|source| source == cluster.resource_id)

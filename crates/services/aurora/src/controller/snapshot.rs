@@ -3,23 +3,26 @@
 use std::collections::BTreeSet;
 
 use quorate_base::{Epoch, NodeId};
-use quorate_control::{Plan, Stored, Txn};
-use quorate_rds::clusters::model::{Attempt, Cluster, ClusterSnapshot, ClusterStatus};
-use quorate_rds::clusters::records;
+use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_rds::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus, VolumeCopyAttempt};
+use quorate_rds::clusters::transitions;
 use quorate_rds::events::{cluster_event, snapshot_event};
 use quorate_rds::model::SnapshotStatus;
-use quorate_rds::model::{Desired, EventCategory};
+use quorate_rds::model::{DesiredState, EventCategory};
 
-use crate::controller::World;
+use crate::controller::AuroraControllerInputs;
 use crate::controller::cluster::change;
-use crate::decide::transfer::{
-    ReadingWay, TransferDecision, TransferFacts, decide_reading, decide_transfer,
+use crate::decide::volume_copy::{
+    VolumeCopyDecision, VolumeCopyInputs, VolumeReadMethod, decide_reading, decide_transfer,
 };
 
 const NO_READING: &str = "the cluster had no running writer";
 
 /// Plans the next change to a DB cluster snapshot that is being taken, if one is due.
-pub(crate) fn plan_snapshot(world: &World, stored: &Stored<ClusterSnapshot>) -> Option<Plan> {
+pub(crate) fn plan_snapshot(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<ClusterSnapshot>,
+) -> Option<PlannedChange> {
     let snapshot = &stored.record;
     if snapshot.status != SnapshotStatus::Creating || snapshot.copied_from.is_some() {
         return None;
@@ -34,31 +37,31 @@ pub(crate) fn plan_snapshot(world: &World, stored: &Stored<ClusterSnapshot>) -> 
         ));
     };
     let way = decide_reading(&cluster.record);
-    let decision = decide_transfer(&TransferFacts {
+    let decision = decide_transfer(&VolumeCopyInputs {
         attempt: snapshot.attempt.as_ref(),
         asked_at: snapshot.created_at,
         nodes: &readers_of(world, cluster),
         alive: &world.roster.alive(),
-        waits_for: (way == ReadingWay::NotYet).then_some(NO_READING),
+        waits_for: (way == VolumeReadMethod::NotYet).then_some(NO_READING),
         now: world.now,
     });
     let mut next = snapshot.clone();
     match decision {
-        TransferDecision::Wait => None,
-        TransferDecision::Fail(why) => Some(plan_failure(world, stored, Some(cluster), &why)),
-        TransferDecision::Over(why) => {
+        VolumeCopyDecision::Wait => None,
+        VolumeCopyDecision::Fail(why) => Some(plan_failure(world, stored, Some(cluster), &why)),
+        VolumeCopyDecision::Over(why) => {
             next.attempt = snapshot
                 .attempt
                 .as_ref()
                 .map(|a| a.failed(why.clone(), world.now));
             let txn = Txn::new().replace(stored, &next);
             let what = format!("snapshot {}: {why}", stored.id);
-            Some(Plan { txn, what })
+            Some(PlannedChange { txn, what })
         }
-        TransferDecision::Begin { node, number } => {
+        VolumeCopyDecision::Begin { node, number } => {
             let what = format!("snapshot {}: attempt {number} on {node}", stored.id);
             let (txn, reading_epoch) = open_reading(Txn::new(), cluster, way);
-            next.attempt = Some(Attempt {
+            next.attempt = Some(VolumeCopyAttempt {
                 number,
                 node,
                 since: world.now,
@@ -69,7 +72,7 @@ pub(crate) fn plan_snapshot(world: &World, stored: &Stored<ClusterSnapshot>) -> 
                 percent: 0,
             });
             let txn = txn.replace(stored, &next);
-            Some(Plan { txn, what })
+            Some(PlannedChange { txn, what })
         }
     }
 }
@@ -78,10 +81,10 @@ pub(crate) fn plan_snapshot(world: &World, stored: &Stored<ClusterSnapshot>) -> 
 /// allocates an epoch for it, which no writer gets. Otherwise `txn` only requires that the cluster is unchanged.
 pub(super) fn open_reading(
     txn: Txn,
-    cluster: &Stored<Cluster>,
-    way: ReadingWay,
+    cluster: &StoredRecord<Cluster>,
+    way: VolumeReadMethod,
 ) -> (Txn, Option<Epoch>) {
-    if way != ReadingWay::AtOwnEpoch {
+    if way != VolumeReadMethod::AtOwnEpoch {
         return (txn.require(cluster), None);
     }
     let own = cluster.record.epoch.next();
@@ -89,11 +92,14 @@ pub(super) fn open_reading(
         epoch: own.next(),
         ..cluster.record.clone()
     };
-    (records::change_in(txn, cluster, &record), Some(own))
+    (transitions::change_in(txn, cluster, &record), Some(own))
 }
 
 /// The nodes that could copy a cluster's volume for a snapshot: those that hold its segments, with the writer's node last.
-pub(super) fn readers_of(world: &World, cluster: &Stored<Cluster>) -> Vec<NodeId> {
+pub(super) fn readers_of(
+    world: &AuroraControllerInputs,
+    cluster: &StoredRecord<Cluster>,
+) -> Vec<NodeId> {
     let volume = world.volumes.get(&cluster.record.resource_id);
     let holders: BTreeSet<&NodeId> = volume.map(|v| v.record.nodes()).unwrap_or_default();
     let mut nodes: Vec<NodeId> = holders.into_iter().cloned().collect();
@@ -104,11 +110,11 @@ pub(super) fn readers_of(world: &World, cluster: &Stored<Cluster>) -> Vec<NodeId
 
 /// Fails a snapshot. A cluster whose deletion waited for it is kept, because its data would be lost.
 fn plan_failure(
-    world: &World,
-    stored: &Stored<ClusterSnapshot>,
-    cluster: Option<&Stored<Cluster>>,
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<ClusterSnapshot>,
+    cluster: Option<&StoredRecord<Cluster>>,
     why: &str,
-) -> Plan {
+) -> PlannedChange {
     let owner = &world.config.owner;
     let now = world.now;
     let mut next = stored.record.clone();
@@ -118,26 +124,30 @@ fn plan_failure(
     let failure = EventCategory::Failure;
     let (id, event) = snapshot_event(now, owner, &stored.id, &message, failure);
     txn = txn.put(&id, &event);
-    if let Some(cluster) = cluster.filter(|c| next.is_final && c.record.desired == Desired::Deleted)
+    if let Some(cluster) =
+        cluster.filter(|c| next.is_final && c.record.desired == DesiredState::Deleted)
     {
         let mut record = cluster.record.clone();
-        record.desired = Desired::Running;
+        record.desired = DesiredState::Running;
         record.status = ClusterStatus::Available;
         let message = format!(
             "DB cluster was not deleted: its final snapshot {} failed: {why}",
             stored.id
         );
         let (id, event) = cluster_event(now, owner, &cluster.id, &message, failure);
-        txn = records::change_in(txn, cluster, &record).put(&id, &event);
+        txn = transitions::change_in(txn, cluster, &record).put(&id, &event);
     }
-    Plan {
+    PlannedChange {
         txn,
         what: format!("snapshot {}: failed: {why}", stored.id),
     }
 }
 
 /// Returns a cluster from `backing-up` to `available` once no requested snapshot is in progress.
-pub(super) fn plan_backed_up(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_backed_up(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
     let is_over =
         cluster.status == ClusterStatus::BackingUp && !world.is_backing_up(&cluster.resource_id);

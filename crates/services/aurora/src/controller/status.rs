@@ -1,21 +1,27 @@
 //! Plans the status transitions of Aurora clusters and their members.
 
-use quorate_control::{Plan, Stored};
+use quorate_control::{PlannedChange, StoredRecord};
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, STORAGE_DETAIL, few_segments};
-use quorate_rds::model::{EventCategory, Status};
+use quorate_rds::model::{EventCategory, InstanceStatus};
 
-use crate::controller::World;
+use crate::controller::AuroraControllerInputs;
 use crate::controller::cluster::{EventDraft, change};
 use crate::controller::writer::writer_gave_up;
 use crate::decide::lifecycle::{decide_cluster_status, decide_member_status};
 use crate::decide::quorum::unwritable_group;
 
 /// Plans the completion of a failover, or the cluster's next status transition.
-pub(super) fn plan_status(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_status(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     plan_failover_end(world, stored).or_else(|| plan_next_status(world, stored))
 }
 
-fn plan_failover_end(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+fn plan_failover_end(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
     cluster.failover.as_ref().filter(|_| cluster.is_serving())?;
     let mut record = cluster.clone();
@@ -38,7 +44,10 @@ fn plan_failover_end(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     ))
 }
 
-fn plan_next_status(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+fn plan_next_status(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
     let placed = world
         .volumes
@@ -63,13 +72,16 @@ fn plan_next_status(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
 }
 
 /// Whether the cluster's volume can be opened for writing: enough of its segments are on nodes that have reported in.
-pub(super) fn is_writable(world: &World, cluster: &Cluster) -> bool {
+pub(super) fn is_writable(world: &AuroraControllerInputs, cluster: &Cluster) -> bool {
     let volume = world.volumes.get(&cluster.resource_id);
     volume.is_none_or(|volume| unwritable_group(&volume.record, &world.roster.heard()).is_none())
 }
 
 /// Records whether the volume is unwritable, for agents to read.
-pub(super) fn plan_unwritable(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_unwritable(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
     let volume = world.volumes.get(&cluster.resource_id);
     let unwritable =
@@ -94,7 +106,10 @@ pub(super) fn plan_unwritable(world: &World, stored: &Stored<Cluster>) -> Option
 
 /// Shows in the cluster's status detail that the volume is unwritable, while nodes are down or the writer's agent reports it.
 /// This overrides the reason of a failover in progress, which waits for the same segments.
-pub(super) fn plan_storage_detail(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_storage_detail(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
     let report = cluster
         .writer_member()
@@ -118,7 +133,10 @@ pub(super) fn plan_storage_detail(world: &World, stored: &Stored<Cluster>) -> Op
 }
 
 /// Plans the status transition of the first member for which one is due.
-pub(super) fn plan_member_status(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_member_status(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
     let (id, next) = cluster
         .members
@@ -126,7 +144,7 @@ pub(super) fn plan_member_status(world: &World, stored: &Stored<Cluster>) -> Opt
         .find_map(|(id, member)| Some((id, decide_member_status(cluster, id, member)?)))?;
     let mut record = cluster.clone();
     record.members.get_mut(id)?.status = next.to;
-    if next.to == Status::Available && cluster.detail_of(id).is_some() {
+    if next.to == InstanceStatus::Available && cluster.detail_of(id).is_some() {
         record.status_detail = None;
     }
     let event: Vec<EventDraft<'_>> = next

@@ -3,9 +3,9 @@
 mod backups;
 mod failover;
 mod lifecycle;
+mod random_walk;
 mod region;
 mod simulated;
-mod transfers;
+mod snapshots_and_restores;
 mod upgrades;
 mod volume;
-mod walk;

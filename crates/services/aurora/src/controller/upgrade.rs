@@ -1,20 +1,23 @@
 //! Major version upgrades of clusters: starts them, and takes a snapshot before the data is upgraded.
 
 use quorate_base::is_within_window;
-use quorate_control::{Plan, Stored};
-use quorate_rds::clusters::model::{Cluster, ClusterStatus, ClusterUpgrade, MemberDesired};
+use quorate_control::{PlannedChange, StoredRecord};
+use quorate_rds::clusters::model::{Cluster, ClusterStatus, ClusterUpgrade, MemberDesiredState};
 use quorate_rds::decide::upgrade::{UpgradeStep, decide_upgrade};
-use quorate_rds::model::{Desired, EventCategory, Status, UpgradeStage};
+use quorate_rds::model::{DesiredState, EventCategory, InstanceStatus, UpgradeStage};
 
-use crate::controller::World;
+use crate::controller::AuroraControllerInputs;
 use crate::controller::backup::base;
 use crate::controller::cluster::{EventDraft, change};
 use crate::controller::restore::is_read;
 
 /// Plans the controller's next step of an Aurora cluster's major version upgrade. The writer's agent does the rest.
-pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_upgrade(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
-    if cluster.desired != Desired::Running {
+    if cluster.desired != DesiredState::Running {
         return None;
     }
     let Some(upgrade) = &cluster.upgrades.present else {
@@ -59,7 +62,12 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Cluster>) -> Option<Pl
     }
 }
 
-fn give_up(world: &World, stored: &Stored<Cluster>, upgrade: &ClusterUpgrade, why: &str) -> Plan {
+fn give_up(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+    upgrade: &ClusterUpgrade,
+    why: &str,
+) -> PlannedChange {
     let mut record = stored.record.clone();
     record.upgrades.present = None;
     let to = &upgrade.major.to;
@@ -69,7 +77,7 @@ fn give_up(world: &World, stored: &Stored<Cluster>, upgrade: &ClusterUpgrade, wh
 }
 
 /// Starts an Aurora cluster's pending major version upgrade once it is due.
-fn begin(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+fn begin(world: &AuroraControllerInputs, stored: &StoredRecord<Cluster>) -> Option<PlannedChange> {
     let cluster = &stored.record;
     let pending = &cluster.pending;
     let due =
@@ -86,9 +94,9 @@ fn begin(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
     record.pending.apply_now &= !record.pending.is_empty();
     record.status = ClusterStatus::Upgrading;
     let members = record.members.values_mut();
-    for member in members.filter(|m| m.desired == MemberDesired::Running) {
-        if member.status == Status::Available {
-            member.status = Status::Upgrading;
+    for member in members.filter(|m| m.desired == MemberDesiredState::Running) {
+        if member.status == InstanceStatus::Available {
+            member.status = InstanceStatus::Upgrading;
         }
     }
     let what = format!("its upgrade to {} begins", upgrade.major.to);
@@ -97,7 +105,11 @@ fn begin(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
 }
 
 /// Requests the pre-upgrade snapshot. It is also a backup base, and follows the backups' retention.
-fn save(world: &World, stored: &Stored<Cluster>, upgrade: &ClusterUpgrade) -> Option<Plan> {
+fn save(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+    upgrade: &ClusterUpgrade,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
     let versions = [&cluster.settings.engine_version, &upgrade.major.to];
     let [from, to] = versions.map(|version| version.replace('.', "-"));

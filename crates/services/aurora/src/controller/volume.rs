@@ -3,30 +3,38 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::NodeId;
-use quorate_control::{Plan, Stored, Txn};
-use quorate_rds::clusters::model::{Cluster, Group, SegmentPlace, Volume, VolumeReport};
-use quorate_rds::model::{Desired, EventCategory};
-use quorate_rds::offerings::{Program, version_notice};
+use quorate_control::{PlannedChange, StoredRecord, Txn};
+use quorate_rds::clusters::model::{
+    Cluster, ProtectionGroup, SegmentPlacement, VolumeRecord, VolumeReport,
+};
+use quorate_rds::model::{DesiredState, EventCategory};
+use quorate_rds::offerings::{EngineProgram, version_notice};
 use quorate_volume::FORMAT_2;
 use quorate_volume::protocol::{EVEN_GROUPS, GroupIndex, MembershipEpoch, VolumeEpoch};
 
-use crate::controller::World;
+use crate::controller::AuroraControllerInputs;
 use crate::controller::cluster::{EventDraft, add_event};
-use crate::decide::repair::{RepairDecision, RepairFacts, apply_repair, decide_repair};
-use crate::decide::segments::{SegmentNode, decide_group};
+use crate::decide::segment_placement::{SegmentPlacementCandidate, decide_group};
+use crate::decide::segment_repair::{
+    SegmentRepairDecision, SegmentRepairInputs, apply_repair, decide_repair,
+};
 
 /// Plans creating the catalog record of an Aurora cluster's volume, if the cluster has none.
-pub(super) fn plan_creation(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_creation(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
-    if world.volumes.get(&cluster.resource_id).is_some() || cluster.desired == Desired::Deleted {
+    if world.volumes.get(&cluster.resource_id).is_some() || cluster.desired == DesiredState::Deleted
+    {
         return None;
     }
     let config = &world.aurora;
     let of_source = cluster.restore.as_ref();
-    let own_bytes = Program::of_version(&cluster.settings.engine_version).page_bytes();
+    let own_bytes = EngineProgram::of_version(&cluster.settings.engine_version).page_bytes();
     let page_bytes = of_source.map_or(own_bytes, |restore| restore.page_bytes);
     let own_pages = config.pages_per_group(page_bytes);
-    let volume = Volume {
+    let volume = VolumeRecord {
         page_bytes,
         pages_per_group: of_source.map_or(own_pages, |restore| restore.pages_per_group),
         larger_from: None,
@@ -49,18 +57,24 @@ pub(super) fn plan_creation(world: &World, stored: &Stored<Cluster>) -> Option<P
     let reported: Vec<EventDraft<'_>> = reported
         .map(|notice| EventDraft::cluster(notice, EventCategory::Notification))
         .collect();
-    Some(Plan {
+    Some(PlannedChange {
         txn: add_event(world, &stored.id, txn, &reported),
         what: format!("cluster {}: volume placed", stored.id),
     })
 }
 
 /// Plans the growth of an Aurora volume, or else the repair of its segments, if either is due.
-pub(crate) fn plan_volume(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
+pub(crate) fn plan_volume(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<VolumeRecord>,
+) -> Option<PlannedChange> {
     plan_growth(world, stored).or_else(|| plan_repair(world, stored))
 }
 
-fn plan_growth(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
+fn plan_growth(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<VolumeRecord>,
+) -> Option<PlannedChange> {
     let volume = &stored.record;
     let index = u32::try_from(volume.groups.len()).ok()?;
     if index >= volume.wanted_groups {
@@ -75,10 +89,13 @@ fn plan_growth(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
     Some(change(stored, &record, &what))
 }
 
-fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
+fn plan_repair(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<VolumeRecord>,
+) -> Option<PlannedChange> {
     let nodes = nodes(world);
     let silent_ms = |node: &NodeId| world.roster.unfit_ms(node);
-    let report_of = |node: &SegmentNode| {
+    let report_of = |node: &SegmentPlacementCandidate| {
         Some((
             node.node.clone(),
             world.volume_report(&node.node, &stored.id)?,
@@ -88,13 +105,13 @@ fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
     let filled = filled(world, stored, &reports);
     for (index, group) in (0..).zip(&stored.record.groups) {
         let group_index = GroupIndex(index);
-        let health = |place: &SegmentPlace| {
+        let health = |place: &SegmentPlacement| {
             let segment = reports.get(&place.node)?.segment(group_index, place.copy)?;
             Some((segment.membership, segment.health))
         };
         let decision = decide_repair(
             group,
-            &RepairFacts {
+            &SegmentRepairInputs {
                 nodes,
                 silent_ms: &silent_ms,
                 health: &health,
@@ -111,7 +128,7 @@ fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
                 &format!("group {index}: {}", describe(&decision)),
             );
             // Emit one event for all protection groups that are repaired together.
-            if let RepairDecision::Replace { away, by } = &decision
+            if let SegmentRepairDecision::Replace { away, by } = &decision
                 && stored.record.groups.iter().all(|it| it.sets.len() == 1)
                 && let Some(cluster) = world.cluster_of(&stored.id)
             {
@@ -134,8 +151,8 @@ fn plan_repair(world: &World, stored: &Stored<Volume>) -> Option<Plan> {
 
 /// The protection groups whose replacement segment has caught up, according to the writer of the cluster's current epoch.
 fn filled(
-    world: &World,
-    stored: &Stored<Volume>,
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<VolumeRecord>,
     reports: &BTreeMap<NodeId, VolumeReport>,
 ) -> BTreeSet<(GroupIndex, MembershipEpoch)> {
     let epoch = world
@@ -148,28 +165,28 @@ fn filled(
         .collect()
 }
 
-fn describe(decision: &RepairDecision) -> String {
+fn describe(decision: &SegmentRepairDecision) -> String {
     match decision {
-        RepairDecision::Leave => String::from("left as it is"),
-        RepairDecision::Replace { away, by } => format!(
+        SegmentRepairDecision::Leave => String::from("left as it is"),
+        SegmentRepairDecision::Replace { away, by } => format!(
             "segment {} on {} is to replace {} on {}",
             by.copy, by.node, away.copy, away.node
         ),
-        RepairDecision::Finish => String::from("segment replaced"),
-        RepairDecision::GoBack => String::from("replacement abandoned"),
+        SegmentRepairDecision::Finish => String::from("segment replaced"),
+        SegmentRepairDecision::GoBack => String::from("replacement abandoned"),
     }
 }
 
-fn change(stored: &Stored<Volume>, record: &Volume, what: &str) -> Plan {
-    Plan {
+fn change(stored: &StoredRecord<VolumeRecord>, record: &VolumeRecord, what: &str) -> PlannedChange {
+    PlannedChange {
         txn: Txn::new().replace(stored, record),
         what: format!("volume {}: {what}", stored.id),
     }
 }
 
-fn new_group(world: &World) -> Option<Group> {
+fn new_group(world: &AuroraControllerInputs) -> Option<ProtectionGroup> {
     let places = decide_group(nodes(world))?;
-    Some(Group {
+    Some(ProtectionGroup {
         epoch: MembershipEpoch(1),
         next_copy: u32::try_from(places.len()).ok()?,
         made: BTreeSet::new(),
@@ -177,25 +194,25 @@ fn new_group(world: &World) -> Option<Group> {
     })
 }
 
-fn nodes(world: &World) -> &[SegmentNode] {
+fn nodes(world: &AuroraControllerInputs) -> &[SegmentPlacementCandidate] {
     world.segment_nodes.get_or_init(|| count_segments(world))
 }
 
-fn count_segments(world: &World) -> Vec<SegmentNode> {
+fn count_segments(world: &AuroraControllerInputs) -> Vec<SegmentPlacementCandidate> {
     let mut held: BTreeMap<&NodeId, usize> = BTreeMap::new();
     let groups = world
         .volumes
         .iter()
         .flat_map(|volume| &volume.record.groups);
-    for place in groups.flat_map(Group::segments) {
+    for place in groups.flat_map(ProtectionGroup::segments) {
         *held.entry(&place.node).or_default() += 1;
     }
     world
         .roster
         .nodes()
-        .map(|(node, _)| SegmentNode {
+        .map(|(node, _)| SegmentPlacementCandidate {
             node: node.clone(),
-            alive: world.roster.is_place(node),
+            alive: world.roster.accepts_placement(node),
             segments: held.get(node).copied().unwrap_or_default(),
         })
         .collect()

@@ -1,32 +1,35 @@
 //! Plans changes of an Aurora cluster's writer, such as failovers.
 
 use quorate_base::NodeId;
-use quorate_control::{Plan, Stored};
-use quorate_rds::clusters::model::{Cluster, ClusterFailover, ClusterOrder, ClusterStatus};
-use quorate_rds::clusters::records::set_state;
+use quorate_control::{PlannedChange, StoredRecord};
+use quorate_rds::clusters::model::{Cluster, ClusterFailover, ClusterOperation, ClusterStatus};
+use quorate_rds::clusters::transitions::set_state;
 use quorate_rds::model::{EventCategory, MemberState};
-use quorate_rds::proxies::{Clearance, Interruption};
+use quorate_rds::proxies::{PlannedInterruption, ProxyDrainStatus};
 
-use crate::controller::World;
+use crate::controller::AuroraControllerInputs;
 use crate::controller::cluster::{EventDraft, change};
-use crate::controller::member::{elsewhere, place};
+use crate::controller::member::{place, replacement_node};
 use crate::controller::status::is_writable;
-use crate::decide::writer::{WriterDecision, WriterFacts, decide_writer};
+use crate::decide::writer::{WriterChoiceInputs, WriterDecision, decide_writer};
 
 /// Shortest time between two attempts to mount a writer again in place.
 const REMOUNT_PAUSE_MS: u64 = 2_000;
 
 /// Plans a change of an Aurora cluster's writer, if one is due.
-pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Plan> {
+pub(super) fn plan_writer(
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
+) -> Option<PlannedChange> {
     let cluster = &stored.record;
-    let decision = decide_writer(&WriterFacts {
+    let decision = decide_writer(&WriterChoiceInputs {
         cluster,
         alive: &world.roster.alive(),
         leaving: world.roster.leaving(),
         writer_gave_up: writer_gave_up(world, cluster),
         writable: is_writable(world, cluster),
     });
-    if let Some(Clearance::Pending(plan)) =
+    if let Some(ProxyDrainStatus::Pending(plan)) =
         interruption(world, cluster, &decision).map(|it| it.clearance(&world.view, world.now))
     {
         return plan;
@@ -65,7 +68,7 @@ pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Pla
         }
         WriterDecision::PlaceAnew { reason } => {
             let (id, from) = writer(cluster)?;
-            let node = elsewhere(world, cluster, from)?;
+            let node = replacement_node(world, cluster, from)?;
             let message = format!("{} failover to DB instance: {id}", started(from, &node));
             let mut record = next_epoch(world, cluster, id, reason);
             place(record.members.get_mut(id)?, node, world.now);
@@ -85,10 +88,10 @@ pub(super) fn plan_writer(world: &World, stored: &Stored<Cluster>) -> Option<Pla
 
 /// The planned interruption for which DB proxies must drain, if the decision replaces a healthy writer.
 fn interruption(
-    world: &World,
+    world: &AuroraControllerInputs,
     cluster: &Cluster,
     decision: &WriterDecision,
-) -> Option<Interruption> {
+) -> Option<PlannedInterruption> {
     let successor = match decision {
         WriterDecision::Promote { to, .. } => cluster.members.get(to),
         WriterDecision::PlaceAnew { .. } => None,
@@ -98,20 +101,20 @@ fn interruption(
         && world.roster.is_alive(writer(cluster)?.1)
         && !writer_gave_up(world, cluster);
     is_well.then(|| {
-        Interruption::of_members(
+        PlannedInterruption::of_members(
             cluster,
             cluster.writer_member().into_iter().chain(successor),
         )
     })
 }
 
-fn is_under_way(world: &World, cluster: &Cluster) -> bool {
+fn is_under_way(world: &AuroraControllerInputs, cluster: &Cluster) -> bool {
     let failover = cluster.failover.as_ref();
     failover.is_some_and(|f| world.now.millis_since(f.started_at) < REMOUNT_PAUSE_MS)
 }
 
 /// Whether the agent of the cluster's writer reports that it will not open the volume again at the cluster's current epoch.
-pub(super) fn writer_gave_up(world: &World, cluster: &Cluster) -> bool {
+pub(super) fn writer_gave_up(world: &AuroraControllerInputs, cluster: &Cluster) -> bool {
     let report = cluster
         .writer_member()
         .and_then(|member| world.member_report(member.node.as_ref()?, &member.resource_id));
@@ -133,7 +136,12 @@ fn started(from: &NodeId, to: &NodeId) -> &'static str {
 
 /// The cluster's record with `writer` as its writer, at the next epoch. No engine serves at that epoch yet; unaffected readers keep
 /// running.
-fn next_epoch(world: &World, cluster: &Cluster, writer: &str, reason: &str) -> Cluster {
+fn next_epoch(
+    world: &AuroraControllerInputs,
+    cluster: &Cluster,
+    writer: &str,
+    reason: &str,
+) -> Cluster {
     let mut record = cluster.clone();
     record.epoch = cluster.epoch.next();
     record.failover = Some(ClusterFailover {
@@ -145,7 +153,7 @@ fn next_epoch(world: &World, cluster: &Cluster, writer: &str, reason: &str) -> C
     record.serving = None;
     record.order = record
         .order
-        .filter(|order| !matches!(order, ClusterOrder::Failover { .. }));
+        .filter(|order| !matches!(order, ClusterOperation::Failover { .. }));
     record.status_detail = Some(reason.to_owned());
     if record.status == ClusterStatus::Available {
         record.status = ClusterStatus::FailingOver;
@@ -160,13 +168,13 @@ fn next_epoch(world: &World, cluster: &Cluster, writer: &str, reason: &str) -> C
 }
 
 fn plan_with_event(
-    world: &World,
-    stored: &Stored<Cluster>,
+    world: &AuroraControllerInputs,
+    stored: &StoredRecord<Cluster>,
     record: &Cluster,
     message: &str,
     to: &str,
     reason: &str,
-) -> Plan {
+) -> PlannedChange {
     let events = [EventDraft::cluster(message, EventCategory::Failover)];
     let what = format!("{to} writes at epoch {}: {reason}", record.epoch);
     change(world, stored, record, &events, &what)

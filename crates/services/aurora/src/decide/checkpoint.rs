@@ -13,7 +13,7 @@ const IDLE_BYTES_MAX: u64 = 32 << 10;
 
 /// The WAL that crash recovery would have to replay, as of one poll of a writer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Backlog {
+pub struct WalReplayBacklog {
     /// The bytes of WAL that the writer has written since its last checkpoint.
     pub bytes: u64,
     /// Whether the writer has replication slots. A reader that is promoted without a restart cannot take those over.
@@ -38,7 +38,11 @@ pub fn has_successor(cluster: &Cluster) -> bool {
 
 /// Whether a checkpoint is due, given the writer's last two polls.
 #[must_use]
-pub fn is_checkpoint_due(before: Backlog, now: Backlog, has_successor: bool) -> bool {
+pub fn is_checkpoint_due(
+    before: WalReplayBacklog,
+    now: WalReplayBacklog,
+    has_successor: bool,
+) -> bool {
     let is_idle = now.bytes.abs_diff(before.bytes) < IDLE_BYTES_MAX;
     now.bytes >= REPLAY_BYTES_MIN && (is_idle || now.has_slots || !has_successor)
 }
@@ -47,8 +51,8 @@ pub fn is_checkpoint_due(before: Backlog, now: Backlog, has_successor: bool) -> 
 mod tests {
     use super::*;
 
-    fn megabytes(count: u64) -> Backlog {
-        Backlog {
+    fn megabytes(count: u64) -> WalReplayBacklog {
+        WalReplayBacklog {
             bytes: count << 20,
             has_slots: false,
         }
@@ -62,7 +66,7 @@ mod tests {
         assert!(is_checkpoint_due(before, now, false));
         assert!(is_checkpoint_due(
             before,
-            Backlog {
+            WalReplayBacklog {
                 has_slots: true,
                 ..now
             },

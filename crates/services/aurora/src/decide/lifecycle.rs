@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
-use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterStatus, MemberDesired};
-use quorate_rds::model::{Desired, EventCategory, MemberState, Status};
+use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterStatus, MemberDesiredState};
+use quorate_rds::model::{DesiredState, EventCategory, InstanceStatus, MemberState};
 
 /// A status transition and its event.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Move<S> {
+pub struct StatusTransition<S> {
     /// The new status of the cluster or member.
     pub to: S,
     /// The message of the RDS event that reports the status transition; none if AWS has no such event.
@@ -17,8 +17,8 @@ pub struct Move<S> {
     pub category: EventCategory,
 }
 
-fn moved<S>(to: S, message: &str, category: EventCategory) -> Option<Move<S>> {
-    Some(Move {
+fn moved<S>(to: S, message: &str, category: EventCategory) -> Option<StatusTransition<S>> {
+    Some(StatusTransition {
         to,
         message: Some(message.to_owned()),
         category,
@@ -67,8 +67,8 @@ pub fn decide_cluster_status(
     cluster: &Cluster,
     alive: &BTreeSet<NodeId>,
     placed: bool,
-) -> Option<Move<ClusterStatus>> {
-    if cluster.desired == Desired::Deleted {
+) -> Option<StatusTransition<ClusterStatus>> {
+    if cluster.desired == DesiredState::Deleted {
         return None;
     }
     let available = ClusterStatus::Available;
@@ -78,7 +78,7 @@ pub fn decide_cluster_status(
             moved(available, "DB cluster created", EventCategory::Creation)
         }
         ClusterStatus::FailingOver if cluster.failover.is_none() && cluster.order.is_none() => {
-            Some(Move {
+            Some(StatusTransition {
                 to: available,
                 message: None,
                 category: EventCategory::Failover,
@@ -98,18 +98,20 @@ pub fn decide_cluster_status(
             "Reset master credentials",
             EventCategory::ConfigurationChange,
         ),
-        ClusterStatus::Modifying | ClusterStatus::Renaming if nothing_due(cluster) => Some(Move {
-            to: available,
-            message: None,
-            category: EventCategory::ConfigurationChange,
-        }),
+        ClusterStatus::Modifying | ClusterStatus::Renaming if nothing_due(cluster) => {
+            Some(StatusTransition {
+                to: available,
+                message: None,
+                category: EventCategory::ConfigurationChange,
+            })
+        }
         ClusterStatus::Upgrading
             if cluster.upgrades.present.is_none()
                 // Without an instance, a pending upgrade waits for the first.
                 && (nothing_due(cluster) || cluster.members.is_empty())
                 && has_restarted(cluster) =>
         {
-            Some(Move {
+            Some(StatusTransition {
                 to: available,
                 message: None,
                 category: EventCategory::Maintenance,
@@ -146,54 +148,58 @@ pub fn decide_member_status(
     cluster: &Cluster,
     id: &str,
     member: &ClusterMember,
-) -> Option<Move<Status>> {
-    if member.desired == MemberDesired::Deleted {
+) -> Option<StatusTransition<InstanceStatus>> {
+    if member.desired == MemberDesiredState::Deleted {
         return None;
     }
     let runs = cluster.runs(member) && (!cluster.is_writer(id) || cluster.is_serving());
     let failed = member.state == MemberState::Failed;
     let settled = runs && member.order.is_none();
-    let available = Status::Available;
+    let available = InstanceStatus::Available;
     match member.status {
-        Status::Creating if runs && cluster.upgrades.of_restore().is_none() => {
+        InstanceStatus::Creating if runs && cluster.upgrades.of_restore().is_none() => {
             moved(available, "DB instance created", EventCategory::Creation)
         }
-        Status::Creating
-        | Status::Available
-        | Status::Starting
-        | Status::Rebooting
-        | Status::Modifying
-        | Status::Upgrading
+        InstanceStatus::Creating
+        | InstanceStatus::Available
+        | InstanceStatus::Starting
+        | InstanceStatus::Rebooting
+        | InstanceStatus::Modifying
+        | InstanceStatus::Upgrading
             if failed =>
         {
             let why = cluster
                 .detail_of(id)
                 .unwrap_or("its node reports no reason");
             let message = format!("The DB instance cannot be brought up: {why}");
-            moved(Status::Failed, &message, EventCategory::Failure)
+            moved(InstanceStatus::Failed, &message, EventCategory::Failure)
         }
-        Status::Failed if runs => moved(available, "DB instance is back", EventCategory::Recovery),
-        Status::Rebooting if settled => moved(
+        InstanceStatus::Failed if runs => {
+            moved(available, "DB instance is back", EventCategory::Recovery)
+        }
+        InstanceStatus::Rebooting if settled => moved(
             available,
             "DB instance restarted",
             EventCategory::Availability,
         ),
-        Status::Modifying if settled && member.pending.is_empty() => moved(
+        InstanceStatus::Modifying if settled && member.pending.is_empty() => moved(
             available,
             "Finished applying modification to the DB instance",
             EventCategory::ConfigurationChange,
         ),
-        Status::Upgrading if settled && cluster.upgrades.present.is_none() => Some(Move {
-            to: available,
-            message: None,
-            category: EventCategory::Maintenance,
-        }),
-        Status::Stopping if cluster.status == ClusterStatus::Stopped => moved(
-            Status::Stopped,
+        InstanceStatus::Upgrading if settled && cluster.upgrades.present.is_none() => {
+            Some(StatusTransition {
+                to: available,
+                message: None,
+                category: EventCategory::Maintenance,
+            })
+        }
+        InstanceStatus::Stopping if cluster.status == ClusterStatus::Stopped => moved(
+            InstanceStatus::Stopped,
             "DB instance stopped",
             EventCategory::Availability,
         ),
-        Status::Starting if runs => moved(
+        InstanceStatus::Starting if runs => moved(
             available,
             "DB instance started",
             EventCategory::Availability,
@@ -218,7 +224,7 @@ mod tests {
         decide_cluster_status(cluster, &alive("abc"), true).map(|next| next.to)
     }
 
-    fn next_of(cluster: &Cluster, id: &str) -> Option<Status> {
+    fn next_of(cluster: &Cluster, id: &str) -> Option<InstanceStatus> {
         decide_member_status(cluster, id, &cluster.members[id]).map(|next| next.to)
     }
 
@@ -228,7 +234,7 @@ mod tests {
         cluster.status = ClusterStatus::Creating;
         assert_eq!(decide_cluster_status(&cluster, &alive("abc"), false), None);
         assert_eq!(next(&cluster), Some(ClusterStatus::Available));
-        cluster.desired = Desired::Deleted;
+        cluster.desired = DesiredState::Deleted;
         assert_eq!(next(&cluster), None);
     }
 
@@ -311,7 +317,7 @@ mod tests {
     fn an_upgrade_ends_when_its_writer_serves_with_the_later_version() {
         let mut cluster = cluster(1);
         cluster.status = ClusterStatus::Upgrading;
-        cluster.members.get_mut("m1").unwrap().status = Status::Upgrading;
+        cluster.members.get_mut("m1").unwrap().status = InstanceStatus::Upgrading;
         cluster.upgrades.present = Some(quorate_rds::clusters::model::ClusterUpgrade {
             is_of_restore: false,
             major: quorate_rds::model::MajorUpgrade::new("17.5".into(), None, "g".into()),
@@ -320,7 +326,7 @@ mod tests {
         assert_eq!((next(&cluster), next_of(&cluster, "m1")), (None, None));
         cluster.upgrades.present = None;
         assert_eq!(next(&cluster), Some(ClusterStatus::Available));
-        assert_eq!(next_of(&cluster, "m1"), Some(Status::Available));
+        assert_eq!(next_of(&cluster, "m1"), Some(InstanceStatus::Available));
         cluster.serving = None;
         assert_eq!((next(&cluster), next_of(&cluster, "m1")), (None, None));
     }
@@ -328,7 +334,7 @@ mod tests {
     #[test]
     fn a_cluster_stops_when_every_engine_within_reach_has() {
         let mut cluster = cluster(2);
-        cluster.desired = Desired::Stopped;
+        cluster.desired = DesiredState::Stopped;
         cluster.status = ClusterStatus::Stopping;
         assert_eq!(next(&cluster), None);
         cluster.members.get_mut("m1").unwrap().state = MemberState::Stopped;
@@ -352,23 +358,27 @@ mod tests {
     fn a_member_is_available_when_it_does_its_part() {
         let mut cluster = cluster(2);
         for id in ["m1", "m2"] {
-            cluster.members.get_mut(id).unwrap().status = Status::Creating;
-            assert_eq!(next_of(&cluster, id), Some(Status::Available), "{id}");
+            cluster.members.get_mut(id).unwrap().status = InstanceStatus::Creating;
+            assert_eq!(
+                next_of(&cluster, id),
+                Some(InstanceStatus::Available),
+                "{id}"
+            );
         }
         cluster.serving = None;
         assert_eq!(next_of(&cluster, "m1"), None);
-        assert_eq!(next_of(&cluster, "m2"), Some(Status::Available));
+        assert_eq!(next_of(&cluster, "m2"), Some(InstanceStatus::Available));
     }
 
     #[test]
     fn a_reboot_ends_when_the_engine_runs_and_nothing_is_ordered() {
         let mut cluster = cluster(1);
         let m1 = cluster.members.get_mut("m1").unwrap();
-        m1.status = Status::Rebooting;
-        m1.order = Some(quorate_rds::clusters::model::MemberOrder::Reboot);
+        m1.status = InstanceStatus::Rebooting;
+        m1.order = Some(quorate_rds::clusters::model::MemberOperation::Reboot);
         assert_eq!(next_of(&cluster, "m1"), None);
         cluster.members.get_mut("m1").unwrap().order = None;
-        assert_eq!(next_of(&cluster, "m1"), Some(Status::Available));
+        assert_eq!(next_of(&cluster, "m1"), Some(InstanceStatus::Available));
     }
 
     #[test]
@@ -377,11 +387,11 @@ mod tests {
         cluster.members.get_mut("m1").unwrap().state = MemberState::Failed;
         cluster.status_detail = Some(String::from("m1: out of memory"));
         let next = decide_member_status(&cluster, "m1", &cluster.members["m1"]).unwrap();
-        assert_eq!(next.to, Status::Failed);
+        assert_eq!(next.to, InstanceStatus::Failed);
         assert!(next.message.unwrap().ends_with("up: out of memory"));
         let m1 = cluster.members.get_mut("m1").unwrap();
         m1.state = MemberState::Running;
-        m1.status = Status::Failed;
-        assert_eq!(next_of(&cluster, "m1"), Some(Status::Available));
+        m1.status = InstanceStatus::Failed;
+        assert_eq!(next_of(&cluster, "m1"), Some(InstanceStatus::Available));
     }
 }

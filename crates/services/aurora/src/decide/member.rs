@@ -6,13 +6,13 @@
 //!   controller decides what follows.
 
 use quorate_base::Epoch;
-use quorate_rds::model::Desired;
+use quorate_rds::model::DesiredState;
 
 /// The inputs from which an Aurora member's agent decides its next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemberFacts {
+pub struct MemberStepInputs {
     /// Whether the Aurora cluster should be running, stopped or deleted.
-    pub desired: Desired,
+    pub desired: DesiredState,
     /// Whether the member is being deleted.
     pub deleted: bool,
     /// Whether the member is serverless and paused.
@@ -28,9 +28,9 @@ pub struct MemberFacts {
     /// Whether the volume is unwritable. Readers then serve from it as it is.
     pub unwritable: bool,
     /// The state of the member's mount of the cluster's volume.
-    pub mount: MountFacts,
+    pub mount: ObservedMountState,
     /// The state of the member's database engine.
-    pub engine: EngineFacts,
+    pub engine: ObservedEngineState,
     /// Whether an engine has exited unexpectedly since the volume was mounted.
     pub crashed: bool,
     /// The last epoch at which the writer's mount or engine exited. This node never reopens the volume at that epoch.
@@ -45,7 +45,7 @@ pub struct MemberFacts {
 
 /// The state of an Aurora member's mount of its cluster's volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MountFacts {
+pub enum ObservedMountState {
     /// The member has no mount.
     None,
     /// The volume is being opened.
@@ -69,7 +69,7 @@ pub enum MountFacts {
 
 /// Whether an Aurora member's database engine runs, and in which role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum EngineFacts {
+pub enum ObservedEngineState {
     /// The member's engine is not running.
     Down,
     /// The member's engine runs as the writer.
@@ -122,12 +122,13 @@ pub enum MemberStep {
 
 /// Decides the next reconcile step of an Aurora member's agent.
 #[must_use]
-pub fn decide_member(facts: &MemberFacts) -> MemberStep {
-    if facts.deleted || facts.desired == Desired::Deleted {
+pub fn decide_member(facts: &MemberStepInputs) -> MemberStep {
+    if facts.deleted || facts.desired == DesiredState::Deleted {
         return MemberStep::LetGo;
     }
-    let is_idle = facts.engine == EngineFacts::Down && facts.mount == MountFacts::None;
-    if facts.desired == Desired::Stopped {
+    let is_idle =
+        facts.engine == ObservedEngineState::Down && facts.mount == ObservedMountState::None;
+    if facts.desired == DesiredState::Stopped {
         return if is_idle {
             MemberStep::NoteStopped
         } else {
@@ -138,33 +139,37 @@ pub fn decide_member(facts: &MemberFacts) -> MemberStep {
         return MemberStep::Pause;
     }
     let wanted = facts.writes.then_some(facts.epoch);
-    let promotes =
-        facts.writes && facts.promotable && facts.engine == EngineFacts::Reads && !facts.crashed;
+    let promotes = facts.writes
+        && facts.promotable
+        && facts.engine == ObservedEngineState::Reads
+        && !facts.crashed;
     match facts.mount {
-        MountFacts::Mounted { at: None } if promotes && facts.gave_up != wanted => MemberStep::Seal,
-        MountFacts::Sealed { at } if Some(at) != wanted => MemberStep::StopAll,
-        MountFacts::Sealed { .. } if promotes => MemberStep::Promote,
-        MountFacts::Sealed { .. } => MemberStep::Remount,
-        MountFacts::Opening { at } | MountFacts::Mounted { at } if at != wanted => {
+        ObservedMountState::Mounted { at: None } if promotes && facts.gave_up != wanted => {
+            MemberStep::Seal
+        }
+        ObservedMountState::Sealed { at } if Some(at) != wanted => MemberStep::StopAll,
+        ObservedMountState::Sealed { .. } if promotes => MemberStep::Promote,
+        ObservedMountState::Sealed { .. } => MemberStep::Remount,
+        ObservedMountState::Opening { at } | ObservedMountState::Mounted { at } if at != wanted => {
             MemberStep::StopAll
         }
-        MountFacts::Ended if facts.writes => MemberStep::GiveUp,
-        MountFacts::Ended => MemberStep::StopAll,
-        MountFacts::Opening { .. } => MemberStep::Wait("the volume is being opened"),
-        MountFacts::None if facts.writes => mount_writer(facts),
-        MountFacts::None => mount_reader(facts),
-        MountFacts::Mounted { .. } if facts.crashed => {
+        ObservedMountState::Ended if facts.writes => MemberStep::GiveUp,
+        ObservedMountState::Ended => MemberStep::StopAll,
+        ObservedMountState::Opening { .. } => MemberStep::Wait("the volume is being opened"),
+        ObservedMountState::None if facts.writes => mount_writer(facts),
+        ObservedMountState::None => mount_reader(facts),
+        ObservedMountState::Mounted { .. } if facts.crashed => {
             if facts.writes {
                 MemberStep::GiveUp
             } else {
                 MemberStep::StopAll
             }
         }
-        MountFacts::Mounted { .. } => engine(facts),
+        ObservedMountState::Mounted { .. } => engine(facts),
     }
 }
 
-fn mount_writer(facts: &MemberFacts) -> MemberStep {
+fn mount_writer(facts: &MemberStepInputs) -> MemberStep {
     if facts.gave_up == Some(facts.epoch) {
         MemberStep::Wait("mount or engine ended at this epoch")
     } else {
@@ -172,7 +177,7 @@ fn mount_writer(facts: &MemberFacts) -> MemberStep {
     }
 }
 
-fn mount_reader(facts: &MemberFacts) -> MemberStep {
+fn mount_reader(facts: &MemberStepInputs) -> MemberStep {
     if facts.created && may_read(facts) {
         MemberStep::MountReader
     } else {
@@ -181,19 +186,21 @@ fn mount_reader(facts: &MemberFacts) -> MemberStep {
 }
 
 /// Whether a reader may start. It waits for a serving writer, unless the volume is unwritable.
-fn may_read(facts: &MemberFacts) -> bool {
+fn may_read(facts: &MemberStepInputs) -> bool {
     facts.writer_serves || facts.unwritable
 }
 
-fn engine(facts: &MemberFacts) -> MemberStep {
+fn engine(facts: &MemberStepInputs) -> MemberStep {
     match facts.engine {
-        EngineFacts::Down if facts.upgrades => MemberStep::Upgrade,
-        EngineFacts::Down if facts.writes && !facts.created => MemberStep::Initialize,
-        EngineFacts::Down if facts.writes => MemberStep::StartWriter,
-        EngineFacts::Down if may_read(facts) => MemberStep::StartReader,
-        EngineFacts::Down => MemberStep::Wait("the writer does not serve yet"),
-        EngineFacts::Writes | EngineFacts::Reads if facts.reboot => MemberStep::Restart,
-        EngineFacts::Writes | EngineFacts::Reads => MemberStep::Supervise,
+        ObservedEngineState::Down if facts.upgrades => MemberStep::Upgrade,
+        ObservedEngineState::Down if facts.writes && !facts.created => MemberStep::Initialize,
+        ObservedEngineState::Down if facts.writes => MemberStep::StartWriter,
+        ObservedEngineState::Down if may_read(facts) => MemberStep::StartReader,
+        ObservedEngineState::Down => MemberStep::Wait("the writer does not serve yet"),
+        ObservedEngineState::Writes | ObservedEngineState::Reads if facts.reboot => {
+            MemberStep::Restart
+        }
+        ObservedEngineState::Writes | ObservedEngineState::Reads => MemberStep::Supervise,
     }
 }
 
@@ -201,9 +208,9 @@ fn engine(facts: &MemberFacts) -> MemberStep {
 mod tests {
     use super::*;
 
-    fn writer() -> MemberFacts {
-        MemberFacts {
-            desired: Desired::Running,
+    fn writer() -> MemberStepInputs {
+        MemberStepInputs {
+            desired: DesiredState::Running,
             deleted: false,
             paused: false,
             writes: true,
@@ -211,8 +218,8 @@ mod tests {
             created: true,
             writer_serves: false,
             unwritable: false,
-            mount: MountFacts::None,
-            engine: EngineFacts::Down,
+            mount: ObservedMountState::None,
+            engine: ObservedEngineState::Down,
             crashed: false,
             gave_up: None,
             reboot: false,
@@ -221,14 +228,14 @@ mod tests {
         }
     }
 
-    fn mounted(at: Option<u64>) -> MountFacts {
-        MountFacts::Mounted { at: at.map(Epoch) }
+    fn mounted(at: Option<u64>) -> ObservedMountState {
+        ObservedMountState::Mounted { at: at.map(Epoch) }
     }
 
     #[test]
     fn a_running_reader_is_promoted_and_no_writer_starts_on_its_files() {
-        use EngineFacts::{Down, Reads};
-        let sealed = |at| MountFacts::Sealed { at: Epoch(at) };
+        use ObservedEngineState::{Down, Reads};
+        let sealed = |at| ObservedMountState::Sealed { at: Epoch(at) };
         for (mount, engine, promotable, step) in [
             (mounted(None), Reads, true, MemberStep::Seal),
             (mounted(None), Reads, false, MemberStep::StopAll),
@@ -238,7 +245,7 @@ mod tests {
             (sealed(3), Down, true, MemberStep::Remount),
             (sealed(2), Reads, true, MemberStep::StopAll),
         ] {
-            let facts = MemberFacts {
+            let facts = MemberStepInputs {
                 mount,
                 engine,
                 promotable,
@@ -252,23 +259,23 @@ mod tests {
     fn a_writer_mounts_at_the_records_epoch_and_starts_its_engine() {
         let facts = writer();
         assert_eq!(decide_member(&facts), MemberStep::MountWriter);
-        let facts = MemberFacts {
+        let facts = MemberStepInputs {
             mount: mounted(Some(3)),
             ..facts
         };
         assert_eq!(decide_member(&facts), MemberStep::StartWriter);
-        let empty = MemberFacts {
+        let empty = MemberStepInputs {
             created: false,
             ..facts.clone()
         };
         assert_eq!(decide_member(&empty), MemberStep::Initialize);
-        let upgrades = MemberFacts {
+        let upgrades = MemberStepInputs {
             upgrades: true,
             ..facts.clone()
         };
         assert_eq!(decide_member(&upgrades), MemberStep::Upgrade);
-        let runs = MemberFacts {
-            engine: EngineFacts::Writes,
+        let runs = MemberStepInputs {
+            engine: ObservedEngineState::Writes,
             ..facts
         };
         assert_eq!(decide_member(&runs), MemberStep::Supervise);
@@ -277,17 +284,17 @@ mod tests {
     #[test]
     fn a_writer_of_an_older_epoch_stops_and_a_reader_becomes_the_writer_by_another_mount() {
         for at in [Some(2), None] {
-            let facts = MemberFacts {
+            let facts = MemberStepInputs {
                 mount: mounted(at),
-                engine: EngineFacts::Writes,
+                engine: ObservedEngineState::Writes,
                 ..writer()
             };
             assert_eq!(decide_member(&facts), MemberStep::StopAll);
         }
-        let replaced = MemberFacts {
+        let replaced = MemberStepInputs {
             writes: false,
             mount: mounted(Some(3)),
-            engine: EngineFacts::Writes,
+            engine: ObservedEngineState::Writes,
             ..writer()
         };
         assert_eq!(decide_member(&replaced), MemberStep::StopAll);
@@ -295,23 +302,23 @@ mod tests {
 
     #[test]
     fn a_writer_that_lost_mount_or_engine_gives_its_epoch_up() {
-        let ended = MemberFacts {
-            mount: MountFacts::Ended,
+        let ended = MemberStepInputs {
+            mount: ObservedMountState::Ended,
             ..writer()
         };
         assert_eq!(decide_member(&ended), MemberStep::GiveUp);
-        let crashed = MemberFacts {
+        let crashed = MemberStepInputs {
             mount: mounted(Some(3)),
             crashed: true,
             ..writer()
         };
         assert_eq!(decide_member(&crashed), MemberStep::GiveUp);
-        let gave_up = MemberFacts {
+        let gave_up = MemberStepInputs {
             gave_up: Some(Epoch(3)),
             ..writer()
         };
         assert!(matches!(decide_member(&gave_up), MemberStep::Wait(_)));
-        let next = MemberFacts {
+        let next = MemberStepInputs {
             epoch: Epoch(4),
             ..gave_up
         };
@@ -320,28 +327,28 @@ mod tests {
 
     #[test]
     fn a_reader_waits_for_the_writer_and_is_made_anew_when_it_ends() {
-        let facts = MemberFacts {
+        let facts = MemberStepInputs {
             writes: false,
             ..writer()
         };
         assert!(matches!(decide_member(&facts), MemberStep::Wait(_)));
-        let facts = MemberFacts {
+        let facts = MemberStepInputs {
             writer_serves: true,
             ..facts
         };
         assert_eq!(decide_member(&facts), MemberStep::MountReader);
-        let facts = MemberFacts {
+        let facts = MemberStepInputs {
             mount: mounted(None),
             ..facts
         };
         assert_eq!(decide_member(&facts), MemberStep::StartReader);
-        let crashed = MemberFacts {
+        let crashed = MemberStepInputs {
             crashed: true,
             ..facts.clone()
         };
         assert_eq!(decide_member(&crashed), MemberStep::StopAll);
-        let reads = MemberFacts {
-            engine: EngineFacts::Reads,
+        let reads = MemberStepInputs {
+            engine: ObservedEngineState::Reads,
             writer_serves: false,
             ..facts
         };
@@ -350,18 +357,18 @@ mod tests {
 
     #[test]
     fn a_reader_of_a_volume_that_takes_no_writes_waits_for_nobody() {
-        let facts = MemberFacts {
+        let facts = MemberStepInputs {
             writes: false,
             unwritable: true,
             ..writer()
         };
         assert_eq!(decide_member(&facts), MemberStep::MountReader);
-        let mounted = MemberFacts {
+        let mounted = MemberStepInputs {
             mount: mounted(None),
             ..facts.clone()
         };
         assert_eq!(decide_member(&mounted), MemberStep::StartReader);
-        let empty = MemberFacts {
+        let empty = MemberStepInputs {
             created: false,
             ..facts
         };
@@ -370,22 +377,22 @@ mod tests {
 
     #[test]
     fn stopped_and_deleted_members_end() {
-        let running = MemberFacts {
+        let running = MemberStepInputs {
             mount: mounted(Some(3)),
-            engine: EngineFacts::Writes,
+            engine: ObservedEngineState::Writes,
             ..writer()
         };
-        let stop = MemberFacts {
-            desired: Desired::Stopped,
+        let stop = MemberStepInputs {
+            desired: DesiredState::Stopped,
             ..running.clone()
         };
         assert_eq!(decide_member(&stop), MemberStep::StopInOrder);
-        let stopped = MemberFacts {
-            desired: Desired::Stopped,
+        let stopped = MemberStepInputs {
+            desired: DesiredState::Stopped,
             ..writer()
         };
         assert_eq!(decide_member(&stopped), MemberStep::NoteStopped);
-        let gone = MemberFacts {
+        let gone = MemberStepInputs {
             deleted: true,
             ..running
         };

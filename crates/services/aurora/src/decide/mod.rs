@@ -2,16 +2,16 @@
 //!
 //! They are functions of catalog records and observed state. Must not know clocks, catalogs or sessions.
 
-pub mod capacity;
+pub mod auto_pause;
 pub mod checkpoint;
-pub mod fork;
+pub mod clone_placement;
 pub mod lifecycle;
 pub mod member;
-pub mod pause;
 pub mod quorum;
-pub mod repair;
-pub mod segments;
-pub mod succession;
-pub mod transfer;
-pub mod trial;
+pub mod reader_replacement;
+pub mod segment_placement;
+pub mod segment_repair;
+pub mod serverless_capacity;
+pub mod trial_restore;
+pub mod volume_copy;
 pub mod writer;

@@ -3,19 +3,19 @@
 use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
-use quorate_rds::clusters::model::{Group, Volume};
+use quorate_rds::clusters::model::{ProtectionGroup, VolumeRecord};
 use quorate_volume::protocol::{GroupIndex, WRITE_QUORUM};
 
 /// The first protection group that cannot take writes, because one of its quorum sets lacks a write quorum of segments on live
 /// nodes.
 #[must_use]
-pub fn unwritable_group(volume: &Volume, alive: &BTreeSet<NodeId>) -> Option<GroupIndex> {
+pub fn unwritable_group(volume: &VolumeRecord, alive: &BTreeSet<NodeId>) -> Option<GroupIndex> {
     let mut groups = (0..).map(GroupIndex).zip(&volume.groups);
     let found = groups.find(|(_, group)| !has_write_quorum(group, alive));
     found.map(|(index, _)| index)
 }
 
-fn has_write_quorum(group: &Group, alive: &BTreeSet<NodeId>) -> bool {
+fn has_write_quorum(group: &ProtectionGroup, alive: &BTreeSet<NodeId>) -> bool {
     group.sets.iter().all(|set| {
         let there = set.iter().filter(|place| alive.contains(&place.node));
         there.count() >= WRITE_QUORUM
@@ -27,11 +27,11 @@ mod tests {
     use quorate_volume::protocol::MembershipEpoch;
 
     use super::*;
-    use quorate_rds::clusters::model::SegmentPlace;
+    use quorate_rds::clusters::model::SegmentPlacement;
 
     /// A quorum set of six segments with these copy numbers, each on the node of that number.
-    fn set(copies: [u32; 6]) -> Vec<SegmentPlace> {
-        let place = |copy| SegmentPlace {
+    fn set(copies: [u32; 6]) -> Vec<SegmentPlacement> {
+        let place = |copy| SegmentPlacement {
             copy,
             node: node(copy),
         };
@@ -45,14 +45,14 @@ mod tests {
             .unwrap()
     }
 
-    fn volume(groups: Vec<Vec<Vec<SegmentPlace>>>) -> Volume {
-        let group = |sets| Group {
+    fn volume(groups: Vec<Vec<Vec<SegmentPlacement>>>) -> VolumeRecord {
+        let group = |sets| ProtectionGroup {
             epoch: MembershipEpoch(1),
             sets,
             next_copy: 7,
             made: BTreeSet::new(),
         };
-        Volume {
+        VolumeRecord {
             page_bytes: 8192,
             pages_per_group: 1,
             larger_from: None,
@@ -69,7 +69,7 @@ mod tests {
         let one = || volume(vec![vec![set(SIX)]]);
         let doubled = || volume(vec![vec![set(SIX), set(LATER)]]);
         let two = || volume(vec![vec![set(SIX)], vec![set([6, 7, 8, 9, 10, 11])]]);
-        let cases: [(Volume, &[u32], Option<u32>); 9] = [
+        let cases: [(VolumeRecord, &[u32], Option<u32>); 9] = [
             (one(), &[0, 1, 2, 3, 4, 5], None),
             (one(), &[0, 1, 4, 5], None),
             (one(), &[0, 1, 4], Some(0)),

@@ -10,12 +10,14 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use quorate_base::NodeId;
-use quorate_rds::clusters::model::{Cluster, ClusterMember, ClusterOrder, MemberDesired, Pause};
-use quorate_rds::model::Desired;
+use quorate_rds::clusters::model::{
+    AutoPauseState, Cluster, ClusterMember, ClusterOperation, MemberDesiredState,
+};
+use quorate_rds::model::DesiredState;
 
 /// The inputs for choosing a cluster's writer: one consistent snapshot of the catalog and of the nodes' sessions.
 #[derive(Debug, Clone)]
-pub struct WriterFacts<'a> {
+pub struct WriterChoiceInputs<'a> {
     /// The cluster.
     pub cluster: &'a Cluster,
     /// The nodes that renew their sessions.
@@ -68,9 +70,9 @@ const LEAVES: &str = "the writer's node is leaving the region";
 
 /// Decides whether to keep, remount or replace a cluster's writer.
 #[must_use]
-pub fn decide_writer(facts: &WriterFacts<'_>) -> WriterDecision {
+pub fn decide_writer(facts: &WriterChoiceInputs<'_>) -> WriterDecision {
     let cluster = facts.cluster;
-    if cluster.desired != Desired::Running || cluster.restore.is_some() {
+    if cluster.desired != DesiredState::Running || cluster.restore.is_some() {
         return WriterDecision::Stay;
     }
     let writer = cluster.writer_member();
@@ -95,17 +97,17 @@ pub fn decide_writer(facts: &WriterFacts<'_>) -> WriterDecision {
     if !facts.alive.contains(node) {
         return match best_reader(facts, None) {
             Some((to, _)) => promote(to, SILENT),
-            None if writer.desired == MemberDesired::Deleted => WriterDecision::Stay,
+            None if writer.desired == MemberDesiredState::Deleted => WriterDecision::Stay,
             None => WriterDecision::PlaceAnew { reason: SILENT },
         };
     }
-    if facts.writer_gave_up && writer.desired == MemberDesired::Running {
+    if facts.writer_gave_up && writer.desired == MemberDesiredState::Running {
         return match running {
             Some((to, _)) => promote(to, GAVE_UP),
             None => WriterDecision::Remount { reason: GAVE_UP },
         };
     }
-    if writer.desired == MemberDesired::Deleted {
+    if writer.desired == MemberDesiredState::Deleted {
         return match best_reader(facts, None) {
             Some((to, _)) => promote(to, DELETED),
             None => WriterDecision::Stay,
@@ -118,11 +120,13 @@ pub fn decide_writer(facts: &WriterFacts<'_>) -> WriterDecision {
             None => WriterDecision::PlaceAnew { reason: LEAVES },
         },
         None => WriterDecision::Stay,
-        Some(ClusterOrder::Failover { to }) => {
+        Some(ClusterOperation::Failover { to }) => {
             let best = best_reader(facts, to.as_deref());
             match best.filter(|(_, member)| cluster.runs(member)) {
                 Some((to, _)) => promote(to, ORDERED),
-                None if best.is_some_and(|(_, member)| member.pause == Some(Pause::Resuming)) => {
+                None if best
+                    .is_some_and(|(_, member)| member.pause == Some(AutoPauseState::Resuming)) =>
+                {
                     WriterDecision::Stay
                 }
                 None => WriterDecision::DropOrder,
@@ -132,12 +136,12 @@ pub fn decide_writer(facts: &WriterFacts<'_>) -> WriterDecision {
 }
 
 /// Chooses the earliest created member among those placed on a node.
-fn first_writer(facts: &WriterFacts<'_>) -> WriterDecision {
+fn first_writer(facts: &WriterChoiceInputs<'_>) -> WriterDecision {
     let placed = facts
         .cluster
         .members
         .iter()
-        .filter(|(_, member)| can_lead(facts, member));
+        .filter(|(_, member)| can_be_writer(facts, member));
     placed
         .min_by_key(|(id, member)| (member.created_at, *id))
         .map_or(WriterDecision::Stay, |(id, _)| WriterDecision::Begin {
@@ -148,7 +152,7 @@ fn first_writer(facts: &WriterFacts<'_>) -> WriterDecision {
 /// Chooses the reader to promote: a running one first, then the lowest promotion tier, the largest class, and the first by name.
 /// With `only`, that reader or none.
 fn best_reader<'a>(
-    facts: &WriterFacts<'a>,
+    facts: &WriterChoiceInputs<'a>,
     only: Option<&str>,
 ) -> Option<(&'a String, &'a ClusterMember)> {
     let cluster = facts.cluster;
@@ -159,7 +163,7 @@ fn best_reader<'a>(
     };
     cluster
         .readers()
-        .filter(|(id, member)| only.is_none_or(|only| only == *id) && can_lead(facts, member))
+        .filter(|(id, member)| only.is_none_or(|only| only == *id) && can_be_writer(facts, member))
         .min_by_key(|(id, member)| {
             (
                 !cluster.runs(member),
@@ -171,14 +175,14 @@ fn best_reader<'a>(
         })
 }
 
-fn stays(facts: &WriterFacts<'_>, member: &ClusterMember) -> bool {
+fn stays(facts: &WriterChoiceInputs<'_>, member: &ClusterMember) -> bool {
     let leaves = |node: &NodeId| facts.leaving.contains(node);
     !member.node.as_ref().is_some_and(leaves)
 }
 
-fn can_lead(facts: &WriterFacts<'_>, member: &ClusterMember) -> bool {
+fn can_be_writer(facts: &WriterChoiceInputs<'_>, member: &ClusterMember) -> bool {
     let alive = |node: &NodeId| facts.alive.contains(node);
-    member.desired == MemberDesired::Running && member.node.as_ref().is_some_and(alive)
+    member.desired == MemberDesiredState::Running && member.node.as_ref().is_some_and(alive)
 }
 
 #[cfg(test)]

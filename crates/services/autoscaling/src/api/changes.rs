@@ -2,25 +2,32 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::frame::{Member, Refusal, require};
+use quorate_wire::frame::{ApiCallError, Member, require};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
 
 use super::request::NO_OBJECT;
-use crate::api::request::Request;
-use crate::dimension::Kind;
-use crate::model::{Bounds, Policy, Rule, Schedule, Step, Steps, Suspension, Target, Tracking};
+use crate::api::request::ScalingRequest;
+use crate::dimension::DimensionKind;
+use crate::model::{
+    CapacityBounds, PolicyConfiguration, ScalableTarget, ScalingPolicy, ScheduledAction,
+    StepAdjustment, StepScalingConfig, SuspendedScaling, TargetTrackingConfig,
+};
+use crate::policy_metrics::minutes;
 use crate::resources::describe;
-use crate::signals::minutes;
 
 const TARGETS_MAX: usize = 2_000;
 /// AWS's quotas on scaling policies and their steps.
 const POLICIES_MAX: usize = 50;
 const STEPS_MAX: usize = 20;
 
-fn check_bounds(kind: Kind, min: Option<u32>, max: Option<u32>) -> Result<(), Refusal> {
+fn check_bounds(
+    kind: DimensionKind,
+    min: Option<u32>,
+    max: Option<u32>,
+) -> Result<(), ApiCallError> {
     let allowed = kind.bounds();
     require(min.zip(max).is_none_or(|(min, max)| min <= max), || {
         "Maximum capacity cannot be less than minimum capacity".into()
@@ -37,8 +44,9 @@ fn check_bounds(kind: Kind, min: Option<u32>, max: Option<u32>) -> Result<(), Re
     )
 }
 
-fn check_steps(policy: &Steps) -> Result<(), Refusal> {
-    let mut intervals = Vec::from_iter(policy.step_adjustments.iter().map(Step::interval));
+fn check_steps(policy: &StepScalingConfig) -> Result<(), ApiCallError> {
+    let mut intervals =
+        Vec::from_iter(policy.step_adjustments.iter().map(StepAdjustment::interval));
     intervals.sort_by(|a, b| a.0.total_cmp(&b.0));
     require((1..=STEPS_MAX).contains(&intervals.len()), || {
         "A policy has 1 to 20 step adjustments.".into()
@@ -57,23 +65,23 @@ fn check_steps(policy: &Steps) -> Result<(), Refusal> {
     )
 }
 
-impl Request<'_> {
-    pub(super) async fn register(&self) -> Result<Value, Refusal> {
+impl ScalingRequest<'_> {
+    pub(super) async fn register(&self) -> Result<Value, ApiCallError> {
         let of = self.scalable()?;
         let min = self.input.min_capacity.parse()?;
         let max = self.input.max_capacity.parse()?;
-        let all = self.region.catalog.list::<Target>().await?;
+        let all = self.region.catalog.list::<ScalableTarget>().await?;
         let stored = all.iter().find(|stored| stored.id == of.id());
         let mut target = match (stored, min, max) {
             (Some(stored), ..) => stored.record.clone(),
             _ if all.len() >= TARGETS_MAX => {
-                return Err(Refusal::Quota(format!(
+                return Err(ApiCallError::Quota(format!(
                     "A region has at most {TARGETS_MAX} scalable targets."
                 )));
             }
-            (None, Some(min), Some(max)) => Target::new(of, min, max),
+            (None, Some(min), Some(max)) => ScalableTarget::new(of, min, max),
             _ => {
-                return Err(Refusal::Invalid(
+                return Err(ApiCallError::Invalid(
                     "Minimum and maximum capacity must be specified for a new scalable target"
                         .into(),
                 ));
@@ -86,7 +94,7 @@ impl Request<'_> {
         for (what, is_suspended) in self
             .input
             .suspended_state
-            .parse::<BTreeMap<Suspension, bool>>()?
+            .parse::<BTreeMap<SuspendedScaling, bool>>()?
             .unwrap_or_default()
         {
             target.suspended.remove(&what);
@@ -97,7 +105,7 @@ impl Request<'_> {
         Ok(json!({ "ScalableTargetARN": self.region.target_arn(&target) }))
     }
 
-    pub(super) async fn deregister(&self) -> Result<Value, Refusal> {
+    pub(super) async fn deregister(&self) -> Result<Value, ApiCallError> {
         self.region
             .catalog
             .commit(Txn::new().remove(&self.target().await?))
@@ -105,7 +113,7 @@ impl Request<'_> {
         Ok(json!({}))
     }
 
-    pub(super) async fn put_policy(&self) -> Result<Value, Refusal> {
+    pub(super) async fn put_policy(&self) -> Result<Value, ApiCallError> {
         let name = self.name(&self.input.policy_name)?;
         let stored = self.target().await?;
         let mut target = stored.record.clone();
@@ -115,24 +123,24 @@ impl Request<'_> {
             .remove(&name)
             .map_or_else(UnixMillis::now, |old| old.created_at);
         // A table's read or write capacity has only one target tracking policy, so a new one replaces the old.
-        if target.of.kind.is_throughput() && matches!(rule, Rule::Tracking(_)) {
+        if target.of.kind.is_throughput() && matches!(rule, PolicyConfiguration::Tracking(_)) {
             target
                 .policies
-                .retain(|_, other| matches!(other.rule, Rule::Steps(_)));
+                .retain(|_, other| matches!(other.rule, PolicyConfiguration::Steps(_)));
         }
         if target.policies.len() >= POLICIES_MAX {
-            return Err(Refusal::Quota(format!(
+            return Err(ApiCallError::Quota(format!(
                 "A target has at most {POLICIES_MAX} policies."
             )));
         }
         target
             .policies
-            .insert(name.clone(), Policy { created_at, rule });
+            .insert(name.clone(), ScalingPolicy { created_at, rule });
         self.write(Some(&stored), &target).await?;
         Ok(json!({ "PolicyARN": self.region.policy_arn(&target, &name), "Alarms": [] }))
     }
 
-    async fn rule(&self, target: &Target) -> Result<Rule, Refusal> {
+    async fn rule(&self, target: &ScalableTarget) -> Result<PolicyConfiguration, ApiCallError> {
         let tracking = &self.input.target_tracking_scaling_policy_configuration;
         let implied = if tracking.get().is_none() {
             "StepScaling"
@@ -145,10 +153,10 @@ impl Request<'_> {
                     .input
                     .step_scaling_policy_configuration
                     .parse_required()?;
-                check_steps(&policy).map(|()| Rule::Steps(policy))
+                check_steps(&policy).map(|()| PolicyConfiguration::Steps(policy))
             }
             "TargetTrackingScaling" => {
-                let policy: Tracking = tracking.parse_required()?;
+                let policy: TargetTrackingConfig = tracking.parse_required()?;
                 let value = policy.target_value;
                 require(value > 0.0, || "TargetValue must be greater than 0.".into())?;
                 require(
@@ -161,20 +169,20 @@ impl Request<'_> {
                 )?;
                 // Fail the request now if CloudWatch cannot read the metric, instead of only logging that later.
                 minutes(self.region, target, &policy, 1).await?;
-                Ok(Rule::Tracking(policy))
+                Ok(PolicyConfiguration::Tracking(policy))
             }
-            _ => Err(Refusal::Invalid(
+            _ => Err(ApiCallError::Invalid(
                 "PolicyType must be TargetTrackingScaling or StepScaling.".into(),
             )),
         }
     }
 
-    pub(super) async fn delete_policy(&self) -> Result<Value, Refusal> {
+    pub(super) async fn delete_policy(&self) -> Result<Value, ApiCallError> {
         let name = self.name(&self.input.policy_name)?;
         let stored = self.target().await?;
         let mut target = stored.record.clone();
         target.policies.remove(&name).ok_or_else(|| {
-            Refusal::coded(
+            ApiCallError::coded(
                 NO_OBJECT,
                 format!("No scaling policy found with the name {name}"),
             )
@@ -183,17 +191,17 @@ impl Request<'_> {
     }
 
     /// Creates or updates a scheduled action. As at AWS, an update keeps omitted parameters, except the start and end times.
-    pub(super) async fn put_schedule(&self) -> Result<Value, Refusal> {
+    pub(super) async fn put_schedule(&self) -> Result<Value, ApiCallError> {
         let name = self.name(&self.input.scheduled_action_name)?;
         let stored = self.target().await?;
         let now = UnixMillis::now();
         let mut target = stored.record.clone();
-        let old = target.schedules.remove(&name).unwrap_or(Schedule {
+        let old = target.schedules.remove(&name).unwrap_or(ScheduledAction {
             created_at: now,
-            ..Schedule::default()
+            ..ScheduledAction::default()
         });
         let time = |member: &Member<f64>| member.get().map(|seconds| u64::from(*seconds as u32));
-        let mut schedule = Schedule {
+        let mut schedule = ScheduledAction {
             expression: self.input.schedule.cloned().unwrap_or(old.expression),
             zone: self.input.timezone.cloned().or(old.zone),
             bounds: self
@@ -205,7 +213,7 @@ impl Request<'_> {
             end_s: time(&self.input.end_time),
             ..old
         };
-        require(schedule.bounds != Bounds::default(), || {
+        require(schedule.bounds != CapacityBounds::default(), || {
             "At least one of minimum capacity and maximum capacity should be provided.".into()
         })?;
         require(
@@ -222,12 +230,12 @@ impl Request<'_> {
         self.write(Some(&stored), &target).await
     }
 
-    pub(super) async fn delete_schedule(&self) -> Result<Value, Refusal> {
+    pub(super) async fn delete_schedule(&self) -> Result<Value, ApiCallError> {
         let name = self.name(&self.input.scheduled_action_name)?;
         let stored = self.target().await?;
         let mut target = stored.record.clone();
         target.schedules.remove(&name).ok_or_else(|| {
-            Refusal::coded(
+            ApiCallError::coded(
                 NO_OBJECT,
                 format!("No scheduled action found with the name {name}"),
             )
@@ -236,7 +244,7 @@ impl Request<'_> {
     }
 
     /// Adds `Tags` and removes `TagKeys`.
-    pub(super) async fn change_tags(&self) -> Result<Value, Refusal> {
+    pub(super) async fn change_tags(&self) -> Result<Value, ApiCallError> {
         let stored = self.tagged().await?;
         let mut target = stored.record.clone();
         target.tags = self.tag_change()?.apply(&target.tags)?;

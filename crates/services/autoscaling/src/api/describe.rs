@@ -2,20 +2,27 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::frame::{Pager, Refusal, by_position, date};
+use quorate_wire::frame::{ApiCallError, Pager, by_position, date};
 use serde_json::{Value, json};
 
-use crate::api::request::Request;
-use crate::model::{Activity, Policy, Rule, Schedule, Suspension, Target};
+use crate::api::request::ScalingRequest;
+use crate::model::{
+    PolicyConfiguration, ScalableTarget, ScalingActivity, ScalingPolicy, ScheduledAction,
+    SuspendedScaling,
+};
 
 const PAGE_ITEMS_MAX: i64 = 50;
 
-impl Request<'_> {
-    pub(super) async fn describe_targets(&self) -> Result<Value, Refusal> {
-        let shape = |target: &Target| {
+impl ScalingRequest<'_> {
+    pub(super) async fn describe_targets(&self) -> Result<Value, ApiCallError> {
+        let shape = |target: &ScalableTarget| {
             let suspended = BTreeMap::from(
-                [Suspension::In, Suspension::Out, Suspension::Scheduled]
-                    .map(|what| (what, target.suspended.contains(&what))),
+                [
+                    SuspendedScaling::In,
+                    SuspendedScaling::Out,
+                    SuspendedScaling::Scheduled,
+                ]
+                .map(|what| (what, target.suspended.contains(&what))),
             );
             vec![json!({
                 "MinCapacity": target.min, "MaxCapacity": target.max, "CreationTime": date(target.created_at), "SuspendedState": suspended,
@@ -29,18 +36,18 @@ impl Request<'_> {
         )
     }
 
-    pub(super) async fn describe_policies(&self) -> Result<Value, Refusal> {
-        let shape = |target: &Target, (name, policy): (&String, &Policy)| {
+    pub(super) async fn describe_policies(&self) -> Result<Value, ApiCallError> {
+        let shape = |target: &ScalableTarget, (name, policy): (&String, &ScalingPolicy)| {
             let (kind, configuration) = match &policy.rule {
-                Rule::Tracking(policy) => ("TargetTrackingScaling", json!(policy)),
-                Rule::Steps(policy) => ("StepScaling", json!(policy)),
+                PolicyConfiguration::Tracking(policy) => ("TargetTrackingScaling", json!(policy)),
+                PolicyConfiguration::Steps(policy) => ("StepScaling", json!(policy)),
             };
             json!({
                 "PolicyName": name, "PolicyARN": self.region.policy_arn(target, name), "CreationTime": date(policy.created_at),
                 "PolicyType": kind, format!("{kind}PolicyConfiguration"): configuration, "Alarms": [],
             })
         };
-        let shapes = |target: &Target| {
+        let shapes = |target: &ScalableTarget| {
             target
                 .policies
                 .iter()
@@ -54,15 +61,15 @@ impl Request<'_> {
         )
     }
 
-    pub(super) async fn describe_schedules(&self) -> Result<Value, Refusal> {
-        let shape = |target: &Target, (name, schedule): (&String, &Schedule)| {
+    pub(super) async fn describe_schedules(&self) -> Result<Value, ApiCallError> {
+        let shape = |target: &ScalableTarget, (name, schedule): (&String, &ScheduledAction)| {
             json!({
                 "ScheduledActionName": name, "ScheduledActionARN": self.region.schedule_arn(target, name),
                 "Schedule": schedule.expression, "Timezone": schedule.zone, "StartTime": schedule.start_s, "EndTime": schedule.end_s,
                 "ScalableTargetAction": schedule.bounds, "CreationTime": date(schedule.created_at),
             })
         };
-        let shapes = |target: &Target| {
+        let shapes = |target: &ScalableTarget| {
             target
                 .schedules
                 .iter()
@@ -82,15 +89,15 @@ impl Request<'_> {
         )
     }
 
-    pub(super) async fn describe_activities(&self) -> Result<Value, Refusal> {
-        let shape = |target: &Target, activity: &Activity| {
+    pub(super) async fn describe_activities(&self) -> Result<Value, ApiCallError> {
+        let shape = |target: &ScalableTarget, activity: &ScalingActivity| {
             json!({
                 "ActivityId": activity.id, "Description": format!("Setting {} to {}.", target.of.kind.words(), activity.to),
                 "Cause": activity.cause, "StatusCode": activity.status, "StatusMessage": activity.message,
                 "StartTime": date(activity.started_at), "EndTime": (!activity.is_open()).then(|| date(activity.changed_at)),
             })
         };
-        let shapes = |target: &Target| {
+        let shapes = |target: &ScalableTarget| {
             target
                 .activities
                 .iter()
@@ -109,11 +116,11 @@ impl Request<'_> {
     async fn items(
         &self,
         (chosen, field): (&[String], &str),
-        shapes: impl Fn(&Target) -> Vec<Value>,
-    ) -> Result<Vec<Value>, Refusal> {
+        shapes: impl Fn(&ScalableTarget) -> Vec<Value>,
+    ) -> Result<Vec<Value>, ApiCallError> {
         self.input.service_namespace.required()?;
         let mut items = Vec::new();
-        for stored in self.region.catalog.list::<Target>().await? {
+        for stored in self.region.catalog.list::<ScalableTarget>().await? {
             let of = &stored.record.of;
             let names = [
                 (&self.input.service_namespace, of.namespace()),
@@ -133,7 +140,7 @@ impl Request<'_> {
         Ok(items)
     }
 
-    fn page(&self, list: &str, items: Vec<Value>) -> Result<Value, Refusal> {
+    fn page(&self, list: &str, items: Vec<Value>) -> Result<Value, ApiCallError> {
         let size = self
             .input
             .max_results

@@ -1,18 +1,18 @@
 //! The permissions that each operation needs. Auto scaling acts as an administrator, so its user must hold the permission to make
 //! the same changes by hand.
 
-use quorate_wire::access::Need;
-use quorate_wire::access::{Lookup, keys};
-use quorate_wire::frame::Refusal;
+use quorate_wire::access::RequiredPermission;
+use quorate_wire::access::{OwnerLookup, condition_keys};
+use quorate_wire::frame::ApiCallError;
 use quorate_wire::model::Operations;
 
 use crate::api::model::Op;
-use crate::api::request::Request;
-use crate::dimension::{Kind, Scalable};
-use crate::model::Target;
+use crate::api::request::ScalingRequest;
+use crate::dimension::{DimensionKind, ScalableCapacity};
+use crate::model::ScalableTarget;
 
-impl Request<'_> {
-    pub(super) fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
+impl ScalingRequest<'_> {
+    pub(super) fn needs(&self, operation: Op) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let region = self.region;
         let action = format!("application-autoscaling:{}", operation.name());
         let view = region.catalog.view();
@@ -20,10 +20,12 @@ impl Request<'_> {
             Op::DescribeScalableTargets
             | Op::DescribeScalingPolicies
             | Op::DescribeScheduledActions
-            | Op::DescribeScalingActivities => return Ok(vec![Need::new(action, "*")]),
+            | Op::DescribeScalingActivities => {
+                return Ok(vec![RequiredPermission::new(action, "*")]);
+            }
             Op::ListTagsForResource | Op::TagResource | Op::UntagResource => (
                 None,
-                view.find(|it: &Target| {
+                view.find(|it: &ScalableTarget| {
                     self.input.resource_arn.get() == Some(&region.target_arn(it))
                 })?,
             ),
@@ -34,15 +36,14 @@ impl Request<'_> {
             | Op::PutScheduledAction
             | Op::DeleteScheduledAction => {
                 let of = self.scalable()?;
-                let target = view.read::<Target>(&of.id())?;
+                let target = view.read::<ScalableTarget>(&of.id())?;
                 (Some(of), target)
             }
         };
         let need = match target {
-            Some(it) => {
-                Need::new(action, region.target_arn(&it.record)).resource_tags(it.record.tags)
-            }
-            None => Need::new(
+            Some(it) => RequiredPermission::new(action, region.target_arn(&it.record))
+                .resource_tags(it.record.tags),
+            None => RequiredPermission::new(
                 action,
                 self.arn("application-autoscaling", "scalable-target/*"),
             )
@@ -55,11 +56,11 @@ impl Request<'_> {
         };
         let need = need
             .key(
-                keys::autoscaling::ServiceNamespace,
-                of.as_ref().map(Scalable::namespace),
+                condition_keys::autoscaling::ServiceNamespace,
+                of.as_ref().map(ScalableCapacity::namespace),
             )
             .key(
-                keys::autoscaling::ScalableDimension,
+                condition_keys::autoscaling::ScalableDimension,
                 of.as_ref().map(|of| &of.dimension),
             );
         let mut needs = self.tag_change()?.needs(need);
@@ -79,22 +80,26 @@ impl Request<'_> {
         )
     }
 
-    fn by_hand(&self, of: &Scalable) -> Need {
+    fn by_hand(&self, of: &ScalableCapacity) -> RequiredPermission {
         let small = of.name().to_ascii_lowercase();
         let (action, resource) = match of.kind {
-            Kind::Reads | Kind::Writes => ("UpdateTable", format!("table/{}", of.name())),
-            Kind::Readers => ("CreateDBInstance", format!("cluster:{small}")),
-            Kind::Replicas => ("IncreaseReplicaCount", format!("replicationgroup:{small}")),
-            Kind::Shards => (
+            DimensionKind::Reads | DimensionKind::Writes => {
+                ("UpdateTable", format!("table/{}", of.name()))
+            }
+            DimensionKind::Readers => ("CreateDBInstance", format!("cluster:{small}")),
+            DimensionKind::Replicas => {
+                ("IncreaseReplicaCount", format!("replicationgroup:{small}"))
+            }
+            DimensionKind::Shards => (
                 "ModifyReplicationGroupShardConfiguration",
                 format!("replicationgroup:{small}"),
             ),
         };
-        let need = Need::new(
+        let need = RequiredPermission::new(
             format!("{}:{action}", of.namespace()),
             self.arn(of.namespace(), &resource),
         )
-        .looked_up(Lookup::Resource);
+        .looked_up(OwnerLookup::Resource);
         // Condition keys for instance classes and counts are unknown here, because auto scaling chooses those values later.
         if of.kind.is_throughput() {
             need
@@ -106,8 +111,8 @@ impl Request<'_> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_wire::frame::Parsed;
-    use quorate_wire::service::Call;
+    use quorate_wire::frame::ParsedCall;
+    use quorate_wire::service::VerifiedCall;
 
     use super::*;
     use crate::AutoScalingService;
@@ -122,7 +127,7 @@ mod tests {
             minute_s: 60,
             metrics_delay_s: 0,
         };
-        let call = Call {
+        let call = VerifiedCall {
             region: region.name.clone(),
             account: region.account.clone(),
             access_key: String::new(),
@@ -150,10 +155,10 @@ mod tests {
                 Op::PutScheduledAction,
             ] {
                 let members = body.as_object().unwrap().clone();
-                let input = &Parsed::<AutoScalingService>::new(&call, operation, members)
+                let input = &ParsedCall::<AutoScalingService>::new(&call, operation, members)
                     .unwrap()
                     .input;
-                let needs = Request {
+                let needs = ScalingRequest {
                     region: &region,
                     input,
                 }

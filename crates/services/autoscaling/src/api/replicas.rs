@@ -5,45 +5,45 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::{HeaderMap, Response};
-use quorate_wire::access::{Scope, target_operation};
-use quorate_wire::frame::Api;
-use quorate_wire::frame::{Format, Output, Parsed, Refusal, require};
+use quorate_wire::access::{AllowedResources, target_operation};
+use quorate_wire::frame::FrameworkApi;
+use quorate_wire::frame::{ApiCallError, ApiFormat, OperationOutput, ParsedCall, require};
 use serde_json::{Value, json};
 
 use quorate_control::{Txn, retry};
-use quorate_wire::access::{Depth, Needs, Operation};
+use quorate_wire::access::{ApiOperation, ContextDepth, RequiredPermissions};
 use quorate_wire::client::{at, text, texts};
 use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::{Answer, Call, Service};
+use quorate_wire::service::{ApiResponseFuture, AwsService, VerifiedCall};
 
 use crate::api::model::Op;
-use crate::api::request::Request;
+use crate::api::request::ScalingRequest;
 use crate::api::service::AutoScalingService;
-use crate::dimension::Scalable;
-use crate::model::{Rule, Target};
+use crate::dimension::ScalableCapacity;
+use crate::model::{PolicyConfiguration, ScalableTarget};
 use crate::region::ScalingRegion;
 
 const TRACKING: &str = "TargetTrackingScalingPolicyConfiguration";
 
 /// The DynamoDB service, extended with `DescribeTableReplicaAutoScaling` and `UpdateTableReplicaAutoScaling`.
 pub struct WithReplicaScaling {
-    dynamodb: Arc<dyn Service>,
+    dynamodb: Arc<dyn AwsService>,
     regions: Arc<[ScalingRegion]>,
 }
 
 impl WithReplicaScaling {
     /// Wraps `dynamodb`, which handles all but the two replica auto scaling operations.
     #[must_use]
-    pub fn new(dynamodb: Arc<dyn Service>, scaling: &AutoScalingService) -> WithReplicaScaling {
+    pub fn new(dynamodb: Arc<dyn AwsService>, scaling: &AutoScalingService) -> WithReplicaScaling {
         WithReplicaScaling {
             dynamodb,
             regions: scaling.regions.clone(),
         }
     }
 
-    async fn answer(&self, call: &Call, updates: bool) -> Result<Value, Refusal> {
+    async fn answer(&self, call: &VerifiedCall, updates: bool) -> Result<Value, ApiCallError> {
         let own = ScalingRegion::among(&self.regions, call.region.as_str())?;
-        let body = Value::from(Format::Json.decode(call)?.1);
+        let body = Value::from(ApiFormat::Json.decode(call)?.1);
         let table = own
             .client()
             .dynamodb("DescribeTable", json!({ "TableName": body["TableName"] }))
@@ -58,7 +58,7 @@ impl WithReplicaScaling {
             ));
         }
         if replicas.len() == 1 {
-            return Err(Refusal::NotFound(format!(
+            return Err(ApiCallError::NotFound(format!(
                 "Global table with name: '{name}' does not exist."
             )));
         }
@@ -104,10 +104,10 @@ async fn settings(
     table: &str,
     index: Option<&str>,
     side: &str,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiCallError> {
     let Some(stored) = region
         .catalog
-        .read::<Target>(&Scalable::of_table(table, index, side)?.id())
+        .read::<ScalableTarget>(&ScalableCapacity::of_table(table, index, side)?.id())
         .await?
     else {
         return Ok(json!({ "AutoScalingDisabled": true, "ScalingPolicies": [] }));
@@ -117,8 +117,10 @@ async fn settings(
         .policies
         .iter()
         .filter_map(|(name, policy)| match &policy.rule {
-            Rule::Tracking(policy) => Some(json!({ "PolicyName": name, TRACKING: policy })),
-            Rule::Steps(_) => None,
+            PolicyConfiguration::Tracking(policy) => {
+                Some(json!({ "PolicyName": name, TRACKING: policy }))
+            }
+            PolicyConfiguration::Steps(_) => None,
         });
     Ok(json!({
         "MinimumUnits": target.min, "MaximumUnits": target.max,
@@ -128,11 +130,11 @@ async fn settings(
 
 /// Updates one replica's auto scaling. Write settings apply to every replica, and read settings to the one that they name.
 async fn update_replica(
-    call: &Call,
+    call: &VerifiedCall,
     region: &ScalingRegion,
     table: &str,
     body: &Value,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiCallError> {
     let mut requested = vec![(
         None,
         "Write",
@@ -167,7 +169,7 @@ async fn update_replica(
         update(
             call,
             region,
-            &Scalable::of_table(table, index.as_deref(), side)?,
+            &ScalableCapacity::of_table(table, index.as_deref(), side)?,
             wanted,
         )
         .await?;
@@ -176,15 +178,15 @@ async fn update_replica(
 }
 
 async fn update(
-    call: &Call,
+    call: &VerifiedCall,
     region: &ScalingRegion,
-    of: &Scalable,
+    of: &ScalableCapacity,
     wanted: &Value,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiCallError> {
     if wanted["AutoScalingDisabled"] == true {
         region
             .catalog
-            .commit(Txn::new().discard::<Target>(&of.id()))
+            .commit(Txn::new().discard::<ScalableTarget>(&of.id()))
             .await?;
         return Ok(());
     }
@@ -203,22 +205,22 @@ async fn update(
         "MinCapacity": wanted["MinimumUnits"], "MaxCapacity": wanted["MaximumUnits"], "PolicyName": name, TRACKING: tracking,
     });
     let parse = |operation| {
-        Parsed::<AutoScalingService>::new(
+        ParsedCall::<AutoScalingService>::new(
             call,
             operation,
             body.as_object().cloned().unwrap_or_default(),
         )
     };
     let input = &parse(Op::RegisterScalableTarget)?.input;
-    retry(|| async { Request { region, input }.register().await }).await?;
+    retry(|| async { ScalingRequest { region, input }.register().await }).await?;
     if !policy.is_null() {
         let input = &parse(Op::PutScalingPolicy)?.input;
-        retry(|| async { Request { region, input }.put_policy().await }).await?;
+        retry(|| async { ScalingRequest { region, input }.put_policy().await }).await?;
     }
     Ok(())
 }
 
-impl Service for WithReplicaScaling {
+impl AwsService for WithReplicaScaling {
     fn signing_name(&self) -> &'static str {
         self.dynamodb.signing_name()
     }
@@ -227,15 +229,15 @@ impl Service for WithReplicaScaling {
         self.dynamodb.recognises(headers)
     }
 
-    fn operation(&self, call: &Call) -> Option<Operation> {
+    fn operation(&self, call: &VerifiedCall) -> Option<ApiOperation> {
         self.dynamodb.operation(call)
     }
 
-    fn needs<'a>(&'a self, call: &'a Call, depth: Depth) -> Needs<'a> {
+    fn needs<'a>(&'a self, call: &'a VerifiedCall, depth: ContextDepth) -> RequiredPermissions<'a> {
         self.dynamodb.needs(call, depth)
     }
 
-    fn call(&self, call: Call) -> Answer<'_> {
+    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
         let updates = match target_operation(&call).unwrap_or_default() {
             "DescribeTableReplicaAutoScaling" => false,
             "UpdateTableReplicaAutoScaling" => true,
@@ -243,7 +245,7 @@ impl Service for WithReplicaScaling {
         };
         Box::pin(async move {
             match self.answer(&call, updates).await {
-                Ok(result) => Format::Json.success(&call, "", Output::Json(result)),
+                Ok(result) => ApiFormat::Json.success(&call, "", OperationOutput::Json(result)),
                 Err(refusal) => {
                     self.refuse(&call.request_id, &AutoScalingService::CODES.error(&refusal))
                 }
@@ -251,7 +253,7 @@ impl Service for WithReplicaScaling {
         })
     }
 
-    fn call_within(&self, call: Call, scope: Scope) -> Answer<'_> {
+    fn call_within(&self, call: VerifiedCall, scope: AllowedResources) -> ApiResponseFuture<'_> {
         self.dynamodb.call_within(call, scope)
     }
 

@@ -1,30 +1,30 @@
 //! The context of one Application Auto Scaling request: its parameters, and the scalable target that it names.
 
-use quorate_wire::frame::{Member, Refusal, TagChange, require};
+use quorate_wire::frame::{ApiCallError, Member, TagChange, require};
 use serde_json::{Value, json};
 
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 
 use crate::api::model::Input;
-use crate::dimension::Scalable;
-use crate::model::Target;
+use crate::dimension::ScalableCapacity;
+use crate::model::ScalableTarget;
 use crate::region::ScalingRegion;
 
 /// The size limit of a scalable target's policies and schedules. Every process of a region holds a copy of the catalog.
 const TARGET_BYTES_MAX: usize = 64 << 10;
 pub(super) const NO_OBJECT: &str = "ObjectNotFoundException";
 
-pub(super) struct Request<'a> {
+pub(super) struct ScalingRequest<'a> {
     pub(super) region: &'a ScalingRegion,
     pub(super) input: &'a Input,
 }
 
-impl Request<'_> {
-    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, Refusal> {
+impl ScalingRequest<'_> {
+    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, ApiCallError> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
-    pub(super) fn name(&self, member: &Member<String>) -> Result<String, Refusal> {
+    pub(super) fn name(&self, member: &Member<String>) -> Result<String, ApiCallError> {
         let name = member.required()?.clone();
         require(
             (1..=256).contains(&name.len()) && !name.contains(char::is_control),
@@ -33,42 +33,42 @@ impl Request<'_> {
         Ok(name)
     }
 
-    pub(super) fn scalable(&self) -> Result<Scalable, Refusal> {
-        Scalable::new(
+    pub(super) fn scalable(&self) -> Result<ScalableCapacity, ApiCallError> {
+        ScalableCapacity::new(
             self.input.service_namespace.required()?,
             self.input.resource_id.required()?,
             self.input.scalable_dimension.required()?,
         )
     }
 
-    pub(super) async fn target(&self) -> Result<Stored<Target>, Refusal> {
+    pub(super) async fn target(&self) -> Result<StoredRecord<ScalableTarget>, ApiCallError> {
         let of = self.scalable()?;
         self.region.catalog.read(&of.id()).await?.ok_or_else(|| {
-            Refusal::coded(NO_OBJECT, format!(
+            ApiCallError::coded(NO_OBJECT, format!(
                 "No scalable target registered for service namespace: {}, resource ID: {}, scalable dimension: {}",
                 of.namespace(), of.resource, of.dimension
             ))
         })
     }
 
-    pub(super) async fn tagged(&self) -> Result<Stored<Target>, Refusal> {
+    pub(super) async fn tagged(&self) -> Result<StoredRecord<ScalableTarget>, ApiCallError> {
         let arn = self.input.resource_arn.required()?;
-        let all = self.region.catalog.list::<Target>().await?;
+        let all = self.region.catalog.list::<ScalableTarget>().await?;
         let found = all
             .into_iter()
             .find(|stored| self.region.target_arn(&stored.record) == *arn);
         found.ok_or_else(|| {
-            Refusal::NotFound(format!("No scalable target found with the ARN {arn}"))
+            ApiCallError::NotFound(format!("No scalable target found with the ARN {arn}"))
         })
     }
 
     pub(super) async fn write(
         &self,
-        read: Option<&Stored<Target>>,
-        target: &Target,
-    ) -> Result<Value, Refusal> {
+        read: Option<&StoredRecord<ScalableTarget>>,
+        target: &ScalableTarget,
+    ) -> Result<Value, ApiCallError> {
         if json!([target.policies, target.schedules]).to_string().len() > TARGET_BYTES_MAX {
-            return Err(Refusal::Quota(format!(
+            return Err(ApiCallError::Quota(format!(
                 "The policies and schedules of a target have at most {TARGET_BYTES_MAX} bytes."
             )));
         }

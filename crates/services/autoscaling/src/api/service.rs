@@ -3,15 +3,17 @@
 use std::sync::Arc;
 
 use http::StatusCode;
-use quorate_wire::access::Need;
-use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
+use quorate_wire::access::RequiredPermission;
+use quorate_wire::frame::{
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+};
 use serde_json::{Value, json};
 
 use quorate_control::retry;
-use quorate_wire::service::Side;
+use quorate_wire::service::LocalOrUpstream;
 
 use crate::api::model::{Input, Op};
-use crate::api::request::Request;
+use crate::api::request::ScalingRequest;
 use crate::dimension::NAMESPACES;
 use crate::model::ID_PREFIX;
 use crate::region::ScalingRegion;
@@ -32,15 +34,18 @@ impl AutoScalingService {
         AutoScalingService { regions }
     }
 
-    fn read<'a>(&'a self, parsed: &'a Parsed<'a, Self>) -> Result<Request<'a>, Refusal> {
-        Ok(Request {
+    fn read<'a>(
+        &'a self,
+        parsed: &'a ParsedCall<'a, Self>,
+    ) -> Result<ScalingRequest<'a>, ApiCallError> {
+        Ok(ScalingRequest {
             region: ScalingRegion::among(&self.regions, parsed.call.region.as_str())?,
             input: &parsed.input,
         })
     }
 }
 
-async fn dispatch(operation: Op, request: Request<'_>) -> Result<Value, Refusal> {
+async fn dispatch(operation: Op, request: ScalingRequest<'_>) -> Result<Value, ApiCallError> {
     match operation {
         Op::RegisterScalableTarget => request.register().await,
         Op::DeregisterScalableTarget => request.deregister().await,
@@ -59,21 +64,21 @@ async fn dispatch(operation: Op, request: Request<'_>) -> Result<Value, Refusal>
 
 quorate_wire::into_service!(AutoScalingService);
 
-impl Api for AutoScalingService {
+impl FrameworkApi for AutoScalingService {
     const SIGNING_NAME: &'static str = "application-autoscaling";
-    const FORMAT: Format = Format::Json;
-    const CODES: Codes = Codes {
+    const FORMAT: ApiFormat = ApiFormat::Json;
+    const CODES: ErrorCodeTable = ErrorCodeTable {
         unavailable: (
             StatusCode::INTERNAL_SERVER_ERROR,
             "InternalServiceException",
         ),
-        ..Codes::with_invalid("ValidationException")
+        ..ErrorCodeTable::with_invalid("ValidationException")
     };
     type Op = Op;
     type Input = Input;
 
-    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
-        let is_ours = self.read(parsed).is_ok_and(|Request { input, .. }| {
+    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
+        let is_ours = self.read(parsed).is_ok_and(|ScalingRequest { input, .. }| {
             input
                 .service_namespace
                 .text()
@@ -83,16 +88,26 @@ impl Api for AutoScalingService {
                     .text()
                     .is_some_and(|arn| arn.contains(&format!("/{ID_PREFIX}")))
         });
-        if is_ours { Side::Here } else { Side::There }
+        if is_ours {
+            LocalOrUpstream::Here
+        } else {
+            LocalOrUpstream::There
+        }
     }
 
-    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+    async fn permissions(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.read(parsed)?.needs(parsed.operation)
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
         retry(|| async { dispatch(parsed.operation, self.read(parsed)?).await })
             .await
-            .map(Output::Json)
+            .map(OperationOutput::Json)
     }
 }

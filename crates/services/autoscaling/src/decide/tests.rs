@@ -3,43 +3,43 @@
 use serde_json::json;
 
 use super::*;
-use crate::dimension::Scalable;
-use crate::model::{Bounds, Policy, Schedule};
+use crate::dimension::ScalableCapacity;
+use crate::model::{CapacityBounds, ScalingPolicy, ScheduledAction};
 
-const FOUR: Capacity = Capacity {
+const FOUR: CurrentCapacity = CurrentCapacity {
     present: 4,
     floor: 2,
     takes_changes: true,
     is_ready: true,
 };
 
-fn half() -> Tracking {
-    Tracking {
+fn half() -> TargetTrackingConfig {
+    TargetTrackingConfig {
         target_value: 50.0,
-        ..Tracking::default()
+        ..TargetTrackingConfig::default()
     }
 }
 
-fn readers() -> Target {
-    let of = Scalable::new("rds", "cluster:c", "rds:cluster:ReadReplicaCount").unwrap();
+fn readers() -> ScalableTarget {
+    let of = ScalableCapacity::new("rds", "cluster:c", "rds:cluster:ReadReplicaCount").unwrap();
     let policy = |name: &str| {
         (
             name.to_owned(),
-            Policy {
+            ScalingPolicy {
                 created_at: UnixMillis(0),
-                rule: Rule::Tracking(half()),
+                rule: PolicyConfiguration::Tracking(half()),
             },
         )
     };
-    Target {
+    ScalableTarget {
         policies: ["a", "b"].map(policy).into(),
-        ..Target::new(of, 1, 8)
+        ..ScalableTarget::new(of, 1, 8)
     }
 }
 
 #[test]
 fn a_table_grows_after_two_minutes_and_shrinks_after_fifteen() {
-    let wanted = |minutes: &[Option<f64>]| track(&half(), Kind::Reads, 10, minutes);
+    let wanted = |minutes: &[Option<f64>]| track(&half(), DimensionKind::Reads, 10, minutes);
     assert_eq!(wanted(&[Some(90.0), Some(60.0)]), 18);
     assert_eq!(wanted(&[Some(90.0), Some(40.0)]), 10);
     assert_eq!(wanted(&[Some(90.0), None]), 10);
@@ -55,7 +55,7 @@ fn steps_follow_the_breach() {
         {"MetricIntervalLowerBound": -10, "MetricIntervalUpperBound": 10, "ScalingAdjustment": 0},
         {"MetricIntervalLowerBound": 10, "ScalingAdjustment": 1},
     ]});
-    let policy: Steps = serde_json::from_value(policy).unwrap();
+    let policy: StepScalingConfig = serde_json::from_value(policy).unwrap();
     assert_eq!(
         [-10.0, -9.0, 9.0, 10.0].map(|breach| step(&policy, 10, breach).unwrap()),
         [7, 10, 10, 11]
@@ -65,7 +65,7 @@ fn steps_follow_the_breach() {
 #[test]
 fn any_policy_grows_all_shrink_and_cooldowns_hold() {
     let mut target = readers();
-    let to = |target: &Target, a, b, now_s: u64| {
+    let to = |target: &ScalableTarget, a, b, now_s: u64| {
         decide_change(
             target,
             FOUR,
@@ -92,7 +92,7 @@ fn any_policy_grows_all_shrink_and_cooldowns_hold() {
         ],
         [None, Some(3), Some(5)]
     );
-    target.suspended.insert(Suspension::Out);
+    target.suspended.insert(SuspendedScaling::Out);
     assert_eq!(to(&target, 5, 3, 1), None);
 }
 
@@ -104,11 +104,11 @@ fn an_activity_of_a_dead_gateway_is_taken_on_only_if_it_had_no_effect() {
         |capacity, now_ms| decide_status(&target.activities[0], capacity, UnixMillis(now_ms));
     assert_eq!(
         [next(FOUR, 1), next(FOUR, TAKE_OVER_MS)],
-        [None, Some(Status::Pending)]
+        [None, Some(ActivityStatus::Pending)]
     );
     assert_eq!(
         next(
-            Capacity {
+            CurrentCapacity {
                 present: 5,
                 is_ready: false,
                 ..FOUR
@@ -118,12 +118,12 @@ fn an_activity_of_a_dead_gateway_is_taken_on_only_if_it_had_no_effect() {
         None
     );
     assert_eq!(
-        next(Capacity { present: 5, ..FOUR }, 1),
-        Some(Status::Successful)
+        next(CurrentCapacity { present: 5, ..FOUR }, 1),
+        Some(ActivityStatus::Successful)
     );
 }
 
-fn change(target: &Target, wishes: &[(&str, u32)], now_s: u64) -> Option<u32> {
+fn change(target: &ScalableTarget, wishes: &[(&str, u32)], now_s: u64) -> Option<u32> {
     decide_change(target, FOUR, wishes, UnixMillis(now_s * 1_000), 60).map(|change| change.0)
 }
 
@@ -140,7 +140,7 @@ fn readers_grow_after_three_minutes_and_shrink_after_fifteen_below_nine_tenths()
         (vec![None; 15], 10),
     ] {
         assert_eq!(
-            track(&half(), Kind::Readers, 10, &minutes),
+            track(&half(), DimensionKind::Readers, 10, &minutes),
             expected,
             "{minutes:?}"
         );
@@ -151,9 +151,12 @@ fn readers_grow_after_three_minutes_and_shrink_after_fifteen_below_nine_tenths()
 fn a_policy_without_scale_in_neither_shrinks_nor_holds_others_back() {
     let mut policy = half();
     policy.disable_scale_in = Some(true);
-    assert_eq!(track(&policy, Kind::Readers, 4, &[Some(1.0); 15]), 4);
+    assert_eq!(
+        track(&policy, DimensionKind::Readers, 4, &[Some(1.0); 15]),
+        4
+    );
     let mut target = readers();
-    target.policies.get_mut("a").unwrap().rule = Rule::Tracking(policy);
+    target.policies.get_mut("a").unwrap().rule = PolicyConfiguration::Tracking(policy);
     assert_eq!(change(&target, &[("a", 4), ("b", 3)], 0), Some(3));
     assert_eq!(change(&target, &[("a", 6), ("b", 3)], 0), Some(6));
 }
@@ -188,18 +191,74 @@ fn a_cooldown_goes_by_direction_and_kind_and_counts_from_the_end_of_the_last_cha
     let mut own = half();
     (own.scale_out_cooldown, own.scale_in_cooldown) = (Some(20), Some(90));
     for (kind, policy, status, from, wanted, wait_s) in [
-        (Kind::Reads, half(), Status::Successful, 3, 5, 0),
-        (Kind::Readers, half(), Status::Successful, 3, 8, 300),
-        (Kind::Shards, half(), Status::Successful, 3, 5, 600),
-        (Kind::Replicas, half(), Status::Successful, 5, 3, 600),
-        (Kind::Readers, own.clone(), Status::Successful, 3, 5, 20),
-        (Kind::Readers, own.clone(), Status::Successful, 5, 3, 90),
-        (Kind::Readers, own.clone(), Status::Successful, 5, 5, 0),
-        (Kind::Reads, half(), Status::Failed, 3, 5, 300),
+        (
+            DimensionKind::Reads,
+            half(),
+            ActivityStatus::Successful,
+            3,
+            5,
+            0,
+        ),
+        (
+            DimensionKind::Readers,
+            half(),
+            ActivityStatus::Successful,
+            3,
+            8,
+            300,
+        ),
+        (
+            DimensionKind::Shards,
+            half(),
+            ActivityStatus::Successful,
+            3,
+            5,
+            600,
+        ),
+        (
+            DimensionKind::Replicas,
+            half(),
+            ActivityStatus::Successful,
+            5,
+            3,
+            600,
+        ),
+        (
+            DimensionKind::Readers,
+            own.clone(),
+            ActivityStatus::Successful,
+            3,
+            5,
+            20,
+        ),
+        (
+            DimensionKind::Readers,
+            own.clone(),
+            ActivityStatus::Successful,
+            5,
+            3,
+            90,
+        ),
+        (
+            DimensionKind::Readers,
+            own.clone(),
+            ActivityStatus::Successful,
+            5,
+            5,
+            0,
+        ),
+        (
+            DimensionKind::Reads,
+            half(),
+            ActivityStatus::Failed,
+            3,
+            5,
+            300,
+        ),
     ] {
         let mut target = readers();
         target.of.kind = kind;
-        target.policies.get_mut("a").unwrap().rule = Rule::Tracking(policy);
+        target.policies.get_mut("a").unwrap().rule = PolicyConfiguration::Tracking(policy);
         target.begin(from, 4, String::new(), UnixMillis(0));
         target.set_status(status, None, UnixMillis(50_000));
         let first = (0..=600).find(|s| change(&target, &[("a", wanted)], 50 + s) == Some(wanted));
@@ -210,9 +269,9 @@ fn a_cooldown_goes_by_direction_and_kind_and_counts_from_the_end_of_the_last_cha
 #[test]
 fn each_suspension_stops_only_its_own_direction() {
     for (suspension, expected) in [
-        (Suspension::In, [None, Some(5)]),
-        (Suspension::Out, [Some(3), None]),
-        (Suspension::Scheduled, [Some(3), Some(5)]),
+        (SuspendedScaling::In, [None, Some(5)]),
+        (SuspendedScaling::Out, [Some(3), None]),
+        (SuspendedScaling::Scheduled, [Some(3), Some(5)]),
     ] {
         let mut target = readers();
         target.suspended.insert(suspension);
@@ -248,15 +307,15 @@ fn missed_schedules_apply_in_the_order_of_their_times_unless_suspended() {
     for (name, start_s, min_capacity, max_capacity) in
         [("a", 200, None, Some(3)), ("b", 100, Some(10), None)]
     {
-        let mut schedule = Schedule {
+        let mut schedule = ScheduledAction {
             expression: "rate(1 day)".into(),
             start_s: Some(start_s),
             end_s: Some(1_000),
-            bounds: Bounds {
+            bounds: CapacityBounds {
                 min_capacity,
                 max_capacity,
             },
-            ..Schedule::default()
+            ..ScheduledAction::default()
         };
         schedule.plan_after(0).unwrap();
         target.schedules.insert(name.into(), schedule);
@@ -271,7 +330,7 @@ fn missed_schedules_apply_in_the_order_of_their_times_unless_suspended() {
         apply_schedules(&mut target, now_s).unwrap();
         assert_eq!((target.min, target.max), expected, "at {now_s}");
     }
-    for suspended in [Some(Suspension::Scheduled), None] {
+    for suspended in [Some(SuspendedScaling::Scheduled), None] {
         target.suspended = suspended.into_iter().collect();
         apply_schedules(&mut target, 300).unwrap();
         assert_eq!((target.min, target.max), (1, 8));

@@ -1,26 +1,29 @@
 //! Change sets. Creation is synchronous: a change set is complete when the call returns.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 use quorate_sdk::new_uuid;
 use quorate_templates::value::merge;
-use quorate_templates::{Action, Change, RemovalPolicy, Replacement};
+use quorate_templates::{ChangeAction, RemovalPolicy, ResourceChange, ResourceReplacement};
 use quorate_wire::error::FrontDoorError;
-use quorate_wire::frame::{Refusal, Reply, require};
+use quorate_wire::frame::{ApiCallError, Reply, require};
 use serde_json::{Value, json};
 
 use super::describe::definition_view;
-use super::request::Request;
+use super::request::StackRequest;
 use super::stacks::require_updatable;
-use crate::model::{ChangeSet, Definition, Resource, Stack, Status};
+use crate::model::{ChangeSet, Stack, StackDefinition, StackResource, StackStatus};
 
 /// The most change sets per stack. Beyond it the oldest is deleted, since tools leave an empty one behind at each run.
 const CHANGE_SETS_MAX: usize = 50;
 /// The status reason of an empty change set. Tools match this exact message.
 const EMPTY: &str = "The submitted information didn't contain changes. Submit different information to create a change set.";
 
-impl Request<'_> {
-    fn find_change_set(&self, stack: &Stack) -> Result<Option<Stored<ChangeSet>>, Refusal> {
+impl StackRequest<'_> {
+    fn find_change_set(
+        &self,
+        stack: &Stack,
+    ) -> Result<Option<StoredRecord<ChangeSet>>, ApiCallError> {
         let name = self.input.change_set_name.required_text()?;
         Ok(stack
             .records::<ChangeSet>(self.region.view())?
@@ -28,7 +31,9 @@ impl Request<'_> {
             .find(|set| set.record.name == name || set.record.arn == name))
     }
 
-    pub(super) fn change_set(&self) -> Result<(Stored<Stack>, Stored<ChangeSet>), Refusal> {
+    pub(super) fn change_set(
+        &self,
+    ) -> Result<(StoredRecord<Stack>, StoredRecord<ChangeSet>), ApiCallError> {
         if let Some(stack) = self.find_stack()?
             && let Some(set) = self.find_change_set(&stack.record)?
         {
@@ -47,7 +52,7 @@ impl Request<'_> {
     }
 
     /// The stack of a new change set, with the transaction that creates or holds it.
-    fn stack_for_change_set(&self, name: &str) -> Result<(Stack, Txn), Refusal> {
+    fn stack_for_change_set(&self, name: &str) -> Result<(Stack, Txn), ApiCallError> {
         let input = self.input;
         Ok(match (input.change_set_type.text(), self.find_stack()?) {
             (Some("CREATE" | "IMPORT"), None) => {
@@ -56,7 +61,7 @@ impl Request<'_> {
                     self.claimed_region.clone(),
                 )?;
                 let txn = stack.enter(
-                    Status::ReviewInProgress,
+                    StackStatus::ReviewInProgress,
                     Some("User Initiated".into()),
                     self.region.view(),
                     txn,
@@ -64,15 +69,20 @@ impl Request<'_> {
                 (stack, txn)
             }
             (Some("CREATE"), Some(stored)) => {
-                require(stored.record.status == Status::ReviewInProgress, || {
-                    format!(
-                        "Stack [{}] already exists and cannot be created again with the changeSet [{name}].",
-                        stored.record.name
-                    )
-                })?;
+                require(
+                    stored.record.status == StackStatus::ReviewInProgress,
+                    || {
+                        format!(
+                            "Stack [{}] already exists and cannot be created again with the changeSet [{name}].",
+                            stored.record.name
+                        )
+                    },
+                )?;
                 (stored.record.clone(), Txn::new().hold(&stored))
             }
-            (Some("IMPORT"), Some(stored)) if stored.record.status == Status::ReviewInProgress => {
+            (Some("IMPORT"), Some(stored))
+                if stored.record.status == StackStatus::ReviewInProgress =>
+            {
                 (stored.record.clone(), Txn::new().hold(&stored))
             }
             _ => {
@@ -107,7 +117,7 @@ impl Request<'_> {
             }
             Some(set) if is_executed(&stack, &set.record) => txn = txn.remove(&set),
             Some(_) => {
-                return Err(Refusal::Conflict(format!(
+                return Err(ApiCallError::Conflict(format!(
                     "ChangeSet {name} already exists"
                 )));
             }
@@ -155,7 +165,7 @@ impl Request<'_> {
             "AVAILABLE" => {}
             _ if self.is_repeated(&stack) => return Ok(json!({ "StackId": stack.arn })),
             status => {
-                return Err(Refusal::coded(
+                return Err(ApiCallError::coded(
                     "InvalidChangeSetStatus",
                     format!(
                         "ChangeSet [{}] cannot be executed in its current execution status of [{status}]",
@@ -164,10 +174,10 @@ impl Request<'_> {
                 ));
             }
         }
-        let status = if stack.status == Status::ReviewInProgress {
-            Status::CreateInProgress
+        let status = if stack.status == StackStatus::ReviewInProgress {
+            StackStatus::CreateInProgress
         } else {
-            Status::UpdateInProgress
+            StackStatus::UpdateInProgress
         };
         // Recompute the changes: an imported export may have changed since, and with it which resources are replaced.
         let present = self
@@ -237,11 +247,11 @@ fn is_executed(stack: &Stack, set: &ChangeSet) -> bool {
 }
 
 /// Adds a change set's removal to a transaction. An executed change set's template is kept, because the stack uses it.
-fn without(txn: Txn, stack: &Stack, set: &Stored<ChangeSet>) -> Txn {
+fn without(txn: Txn, stack: &Stack, set: &StoredRecord<ChangeSet>) -> Txn {
     if is_executed(stack, &set.record) {
         txn.remove(set)
     } else {
-        txn.remove(set).discard::<Definition>(&set.id)
+        txn.remove(set).discard::<StackDefinition>(&set.id)
     }
 }
 
@@ -249,7 +259,7 @@ fn execution_status(stack: &Stack, set: &ChangeSet) -> &'static str {
     match stack.status {
         _ if set.changes.is_none() => "UNAVAILABLE",
         _ if !is_executed(stack, set) => "AVAILABLE",
-        Status::CreateComplete | Status::UpdateComplete => "EXECUTE_COMPLETE",
+        StackStatus::CreateComplete | StackStatus::UpdateComplete => "EXECUTE_COMPLETE",
         status if status.is_running() => "EXECUTE_IN_PROGRESS",
         _ => "EXECUTE_FAILED",
     }
@@ -269,21 +279,26 @@ fn summary(stack: &Stack, set: &ChangeSet) -> Value {
     })
 }
 
-fn change_view(change: &Change, resource: Option<&Resource>, imported: Option<&String>) -> Value {
+fn change_view(
+    change: &ResourceChange,
+    resource: Option<&StackResource>,
+    imported: Option<&String>,
+) -> Value {
     let fate = match change.policy {
         RemovalPolicy::Delete => "Delete",
         RemovalPolicy::Snapshot => "Snapshot",
         RemovalPolicy::Retain | RemovalPolicy::RetainExceptOnCreate => "Retain",
     };
     let policy = match change.action {
-        Action::Remove => Some(fate.to_owned()),
-        _ => (change.replacement() != Replacement::False).then(|| format!("ReplaceAnd{fate}")),
+        ChangeAction::Remove => Some(fate.to_owned()),
+        _ => (change.replacement() != ResourceReplacement::False)
+            .then(|| format!("ReplaceAnd{fate}")),
     };
     let details = change.properties.iter().map(|(name, replacement)| {
         let (evaluation, recreation) = match replacement {
-            Replacement::False => ("Static", "Never"),
-            Replacement::Conditional => ("Dynamic", "Conditionally"),
-            Replacement::True => ("Static", "Always"),
+            ResourceReplacement::False => ("Static", "Never"),
+            ResourceReplacement::Conditional => ("Dynamic", "Conditionally"),
+            ResourceReplacement::True => ("Static", "Always"),
         };
         json!({
             "Evaluation": evaluation,
@@ -293,9 +308,9 @@ fn change_view(change: &Change, resource: Option<&Resource>, imported: Option<&S
     json!({ "Type": "Resource", "ResourceChange": {
         "Action": imported.map_or(json!(change.action), |_| json!("Import")),
         "LogicalResourceId": change.id,
-        "PhysicalResourceId": imported.map(String::as_str).or(resource.map(Resource::physical_id)),
+        "PhysicalResourceId": imported.map(String::as_str).or(resource.map(StackResource::physical_id)),
         "ResourceType": change.kind,
-        "Replacement": (change.action == Action::Modify).then(|| change.replacement()),
+        "Replacement": (change.action == ChangeAction::Modify).then(|| change.replacement()),
         "PolicyAction": policy,
         "Scope": Vec::from_iter((!change.properties.is_empty()).then_some("Properties")),
         "Details": Vec::from_iter(details),

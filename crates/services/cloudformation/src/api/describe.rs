@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use quorate_base::UnixMillis;
 use quorate_templates::value::{fields, items, merge, text};
 use quorate_templates::{Template, is_hidden, parse};
-use quorate_wire::frame::{Pager, Refusal, Reply, require};
+use quorate_wire::frame::{ApiCallError, Pager, Reply, require};
 use serde_json::{Value, json};
 
 use super::imports::identifier_summaries;
 use super::model::Op;
-use super::request::{Request, has_iam_resources};
-use crate::error::Failure;
-use crate::model::{Definition, Event, OnFailure, Stack};
+use super::request::{StackRequest, has_iam_resources};
+use crate::error::StackError;
+use crate::model::{OnFailure, Stack, StackDefinition, StackEvent};
 
 const PAGE: u64 = 100;
 
-pub(super) fn definition_view(definition: &Definition) -> Value {
+pub(super) fn definition_view(definition: &StackDefinition) -> Value {
     let parameters = definition.parameters.iter().map(|(name, value)| {
   if is_hidden(&definition.document, name) { json!({ "ParameterKey": name, "ParameterValue": "****" }) } else { json!({ "ParameterKey": name, "ParameterValue": value, "ResolvedValue": definition.resolved.get(name) }) }
  });
@@ -45,7 +45,7 @@ fn summary(stack: &Stack, drift: &Value) -> Value {
 }
 
 /// Renders a stack event. `time` names the response field for its timestamp.
-fn event_view(stack: &Stack, event: &Event, time: &str) -> Value {
+fn event_view(stack: &Stack, event: &StackEvent, time: &str) -> Value {
     json!({
         "StackId": stack.arn,
         "StackName": stack.name,
@@ -59,7 +59,7 @@ fn event_view(stack: &Stack, event: &Event, time: &str) -> Value {
     })
 }
 
-impl Request<'_> {
+impl StackRequest<'_> {
     pub(super) fn page(&self, name: &str, all: impl IntoIterator<Item = (String, Value)>) -> Reply {
         let (items, token) = Pager::new(PAGE, &self.input.next_token)?.cut(all);
         Ok(json!({ name: items, "NextToken": token }))
@@ -100,7 +100,7 @@ impl Request<'_> {
         let view = stacks
             .iter()
             .map(|stack| Ok((stack.record.arn.clone(), self.stack_view(&stack.record)?)));
-        self.page("Stacks", view.collect::<Result<Vec<_>, Refusal>>()?)
+        self.page("Stacks", view.collect::<Result<Vec<_>, ApiCallError>>()?)
     }
 
     pub(super) fn list_stacks(&self) -> Reply {
@@ -116,14 +116,14 @@ impl Request<'_> {
         });
         self.page(
             "StackSummaries",
-            summaries.collect::<Result<Vec<_>, Refusal>>()?,
+            summaries.collect::<Result<Vec<_>, ApiCallError>>()?,
         )
     }
 
     pub(super) fn describe_events(&self) -> Reply {
         let stack = self.stack()?.record;
         let newest_first = stack
-            .records::<Event>(self.region.view())?
+            .records::<StackEvent>(self.region.view())?
             .into_iter()
             .map(|event| {
                 let mut view = event_view(&stack, &event.record, "Timestamp");
@@ -151,7 +151,7 @@ impl Request<'_> {
                 view["DriftInformation"] = self.resource_drift(&stack, &resource)?;
                 Ok((id, view))
             });
-        let mut all = all.collect::<Result<Vec<_>, Refusal>>()?.into_iter();
+        let mut all = all.collect::<Result<Vec<_>, ApiCallError>>()?.into_iter();
         match operation {
             Op::ListStackResources => self.page("StackResourceSummaries", all),
             Op::DescribeStackResources => {
@@ -164,7 +164,7 @@ impl Request<'_> {
                     stack.name
                 );
                 Ok(
-                    json!({ "StackResourceDetail": all.next().ok_or(Refusal::NotFound(missing))?.1 }),
+                    json!({ "StackResourceDetail": all.next().ok_or(ApiCallError::NotFound(missing))?.1 }),
                 )
             }
         }
@@ -188,7 +188,7 @@ impl Request<'_> {
         let document = match self.body().await? {
             Some(body) => parse(&body)
                 .and_then(|document| Template::check_form(&document).map(|()| document))
-                .map_err(Failure::from)?,
+                .map_err(StackError::from)?,
             None => self
                 .region
                 .definition(&self.stack()?.record.definition)?

@@ -1,14 +1,14 @@
 //! The calls that detect and show drift. Detection is synchronous: it is complete when the call returns.
 
-use quorate_control::{Stored, Txn};
-use quorate_templates::types::Difference;
+use quorate_control::{StoredRecord, Txn};
+use quorate_templates::types::PropertyDrift;
 use quorate_templates::value::text;
-use quorate_wire::frame::{Refusal, Reply, require};
+use quorate_wire::frame::{ApiCallError, Reply, require};
 use serde_json::{Value, json};
 
-use super::request::Request;
+use super::request::StackRequest;
 use crate::drift::{DriftDetection, ResourceDrift};
-use crate::model::{Resource, Stack, Status};
+use crate::model::{Stack, StackResource, StackStatus};
 
 /// The most detections that a stack keeps.
 const DETECTIONS_MAX: usize = 20;
@@ -17,7 +17,7 @@ fn detection_id(record_id: &str) -> &str {
     record_id.rsplit('/').next().unwrap_or_default()
 }
 
-fn difference_view(difference: &Difference) -> Value {
+fn difference_view(difference: &PropertyDrift) -> Value {
     let as_text = |value: &Value| {
         if value.is_null() {
             String::from("null")
@@ -38,7 +38,7 @@ fn difference_view(difference: &Difference) -> Value {
     })
 }
 
-fn drift_view(stack: &Stack, resource: &Resource, drift: &ResourceDrift) -> Value {
+fn drift_view(stack: &Stack, resource: &StackResource, drift: &ResourceDrift) -> Value {
     let comparison = drift.comparison.as_ref();
     json!({
         "StackId": stack.arn,
@@ -53,14 +53,16 @@ fn drift_view(stack: &Stack, resource: &Resource, drift: &ResourceDrift) -> Valu
     })
 }
 
-impl Request<'_> {
+impl StackRequest<'_> {
     /// A stack that no operation is changing.
-    fn resting_stack(&self) -> Result<Stored<Stack>, Refusal> {
+    fn resting_stack(&self) -> Result<StoredRecord<Stack>, ApiCallError> {
         let stored = self.stack()?;
         let status = stored.record.status;
         let has_resources = !matches!(
             status,
-            Status::ReviewInProgress | Status::RollbackComplete | Status::DeleteComplete
+            StackStatus::ReviewInProgress
+                | StackStatus::RollbackComplete
+                | StackStatus::DeleteComplete
         );
         require(has_resources && !status.is_running(), || {
             format!(
@@ -71,10 +73,14 @@ impl Request<'_> {
         Ok(stored)
     }
 
-    fn resources_named(&self, stack: &Stack, ids: &[String]) -> Result<Vec<Resource>, Refusal> {
+    fn resources_named(
+        &self,
+        stack: &Stack,
+        ids: &[String],
+    ) -> Result<Vec<StackResource>, ApiCallError> {
         let all = self.region.resources(stack)?;
         if let Some(id) = ids.iter().find(|id| !all.contains_key(*id)) {
-            return Err(Refusal::Invalid(format!(
+            return Err(ApiCallError::Invalid(format!(
                 "Resource {id:.255} does not exist for stack {}",
                 stack.name
             )));
@@ -111,7 +117,7 @@ impl Request<'_> {
         let drift = ResourceDrift::of(&self.client, &resource)
             .await?
             .ok_or_else(|| {
-                Refusal::Invalid(format!(
+                ApiCallError::Invalid(format!(
                     "Drift detection is not supported for ResourceType [{}]",
                     resource.deployed.kind
                 ))
@@ -127,7 +133,8 @@ impl Request<'_> {
         let id = self.input.stack_drift_detection_id.required_text()?;
         let view = self.region.view();
         let all = view.table::<DriftDetection>()?;
-        let missing = || Refusal::NotFound(format!("Drift detection [{id:.64}] does not exist"));
+        let missing =
+            || ApiCallError::NotFound(format!("Drift detection [{id:.64}] does not exist"));
         let stored = all
             .iter()
             .find(|it| detection_id(&it.id) == id)
@@ -156,8 +163,8 @@ impl Request<'_> {
     fn last_drift(
         &self,
         stack: &Stack,
-        resource: &Resource,
-    ) -> Result<Option<ResourceDrift>, Refusal> {
+        resource: &StackResource,
+    ) -> Result<Option<ResourceDrift>, ApiCallError> {
         let stored = self
             .region
             .view()
@@ -192,7 +199,7 @@ impl Request<'_> {
     }
 
     /// A resource's `DriftInformation`.
-    pub(super) fn resource_drift(&self, stack: &Stack, resource: &Resource) -> Reply {
+    pub(super) fn resource_drift(&self, stack: &Stack, resource: &StackResource) -> Reply {
         let last = self.last_drift(stack, resource)?;
         Ok(json!({
             "StackResourceDriftStatus": last.as_ref().map_or("NOT_CHECKED", ResourceDrift::status),

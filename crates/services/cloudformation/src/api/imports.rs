@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_templates::types::ResourceType;
 use quorate_templates::value::{fields, items, text};
-use quorate_templates::{Action, Change, Declared, RemovalPolicy, Template};
-use quorate_wire::frame::{Refusal, require};
+use quorate_templates::{ChangeAction, DeclaredResource, RemovalPolicy, ResourceChange, Template};
+use quorate_wire::frame::{ApiCallError, require};
 use serde_json::{Value, json};
 
-use super::request::Request;
-use crate::error::Failure;
-use crate::model::{Definition, Imports, STACK_TYPE, Stack};
-use crate::reading::describe;
+use super::request::StackRequest;
+use crate::error::StackError;
+use crate::model::{ResourceImports, STACK_TYPE, Stack, StackDefinition};
+use crate::read_resources::describe;
 
 /// The `ResourceIdentifierSummaries` of a template, from which tools learn what to ask for.
 pub(super) fn identifier_summaries(document: &Value) -> Vec<Value> {
@@ -32,33 +32,33 @@ fn custom_name(
     template: &Template<'_>,
     own: &ResourceType,
     id: &str,
-) -> Result<Option<String>, Failure> {
+) -> Result<Option<String>, StackError> {
     let name = own.custom_name(&template.preview(id, &BTreeMap::new())?);
     Ok(name.filter(|name| !name.contains("{{resolve:")))
 }
 
-impl Request<'_> {
+impl StackRequest<'_> {
     /// The resources that a change set with these changes imports.
     pub(super) async fn imports(
         &self,
         stack: &Stack,
-        definition: &Definition,
-        changes: &[Change],
-    ) -> Result<Imports, Refusal> {
+        definition: &StackDefinition,
+        changes: &[ResourceChange],
+    ) -> Result<ResourceImports, ApiCallError> {
         let template = self.region.template(stack, definition)?;
-        let is_added = |declared: &&Declared| {
+        let is_added = |declared: &&DeclaredResource| {
             changes
                 .iter()
-                .any(|it| it.id == declared.id && it.action == Action::Add)
+                .any(|it| it.id == declared.id && it.action == ChangeAction::Add)
         };
         let added = Vec::from_iter(template.resources.iter().filter(is_added));
-        let mut imports = Imports::new();
+        let mut imports = ResourceImports::new();
         if self.is_import() {
             for requested in self.input.resources_to_import.items() {
                 let (declared, identifier) = self
                     .requested_import(requested, &added, &template, definition)
                     .await?;
-                let is_taken = |other: &&&Declared| {
+                let is_taken = |other: &&&DeclaredResource| {
                     other.kind == declared.kind && imports.get(&other.id) == Some(&identifier)
                 };
                 require(
@@ -71,8 +71,10 @@ impl Request<'_> {
                 "Must provide at least one resource to import".into()
             })?;
             // A nested stack always counts as changed.
-            let is_change = |it: &&Change| {
-                !(it.kind == STACK_TYPE && it.action == Action::Modify && it.properties.len() == 1)
+            let is_change = |it: &&ResourceChange| {
+                !(it.kind == STACK_TYPE
+                    && it.action == ChangeAction::Modify
+                    && it.properties.len() == 1)
             };
             let others = changes.iter().filter(is_change).map(|it| it.id.as_str());
             let others = Vec::from_iter(others.filter(|id| !imports.contains_key(*id)));
@@ -83,7 +85,7 @@ impl Request<'_> {
                 )
             })?;
         } else if self.input.import_existing_resources.is_true() {
-            let is_retained = |it: &&Declared| {
+            let is_retained = |it: &&DeclaredResource| {
                 matches!(
                     it.on_delete,
                     RemovalPolicy::Retain | RemovalPolicy::RetainExceptOnCreate
@@ -113,7 +115,7 @@ impl Request<'_> {
     }
 
     /// Whether a resource exists. An error if it belongs to a stack.
-    async fn is_free(&self, own: &ResourceType, identifier: &str) -> Result<bool, Failure> {
+    async fn is_free(&self, own: &ResourceType, identifier: &str) -> Result<bool, StackError> {
         let identity = own.imported_identity(identifier);
         let exists = describe(&self.client, own, &identity, &json!({}))
             .await?
@@ -127,10 +129,10 @@ impl Request<'_> {
     async fn requested_import<'t>(
         &self,
         requested: &Value,
-        added: &[&'t Declared],
+        added: &[&'t DeclaredResource],
         template: &Template<'_>,
-        definition: &Definition,
-    ) -> Result<(&'t Declared, String), Refusal> {
+        definition: &StackDefinition,
+    ) -> Result<(&'t DeclaredResource, String), ApiCallError> {
         let (id, kind) = (
             text(&requested["LogicalResourceId"]),
             text(&requested["ResourceType"]),
@@ -139,7 +141,7 @@ impl Request<'_> {
             .iter()
             .find(|it| it.id == id && it.kind == kind)
             .ok_or_else(|| {
-                Refusal::Invalid(format!(
+                ApiCallError::Invalid(format!(
                     "The template adds no resource {id:.255} of the type {kind:.255} to the stack."
                 ))
             })?;
@@ -147,7 +149,7 @@ impl Request<'_> {
         let (own, key) = own
             .and_then(|own| Some((own, own.import_identifier()?)))
             .ok_or_else(|| {
-                Refusal::Invalid(format!(
+                ApiCallError::Invalid(format!(
                     "ResourceTypes [{kind}] are not supported for Import"
                 ))
             })?;
@@ -162,7 +164,7 @@ impl Request<'_> {
         let identifier = match items(&requested["ResourceIdentifier"]["entry"]) {
             [entry] if entry["key"] == key && entry["value"] != "" => text(&entry["value"]),
             _ => {
-                return Err(Refusal::Invalid(format!(
+                return Err(ApiCallError::Invalid(format!(
                     "Invalid resource identifier for resource type {kind}. Expected [{key}]"
                 )));
             }

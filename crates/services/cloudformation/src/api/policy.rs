@@ -2,23 +2,23 @@
 
 use quorate_control::Txn;
 use quorate_templates::StackPolicy;
-use quorate_wire::frame::{Member, Refusal, Reply, require};
+use quorate_wire::frame::{ApiCallError, Member, Reply, require};
 use serde_json::json;
 
-use super::request::Request;
+use super::request::StackRequest;
 use crate::definition::fetch;
-use crate::error::Failure;
+use crate::error::StackError;
 use crate::model::Stack;
 
-impl Request<'_> {
+impl StackRequest<'_> {
     async fn read_policy(
         &self,
         body: &Member<String>,
         url: &Member<String>,
-    ) -> Result<Option<String>, Refusal> {
+    ) -> Result<Option<String>, ApiCallError> {
         let body = match (body.non_empty(), url.non_empty()) {
             (Some(_), Some(_)) => {
-                return Err(Refusal::Invalid(
+                return Err(ApiCallError::Invalid(
                     "Give a stack policy's body or its URL, but not both.".into(),
                 ));
             }
@@ -28,18 +28,18 @@ impl Request<'_> {
         body.as_deref()
             .map(StackPolicy::parse)
             .transpose()
-            .map_err(Failure::from)?;
+            .map_err(StackError::from)?;
         Ok(body)
     }
 
     /// The policy that the request gives the stack.
-    pub(super) async fn new_policy(&self) -> Result<Option<String>, Refusal> {
+    pub(super) async fn new_policy(&self) -> Result<Option<String>, ApiCallError> {
         self.read_policy(&self.input.stack_policy_body, &self.input.stack_policy_url)
             .await
     }
 
     /// The policy that overrides the stack's for this update.
-    pub(super) async fn policy_during_update(&self) -> Result<Option<String>, Refusal> {
+    pub(super) async fn policy_during_update(&self) -> Result<Option<String>, ApiCallError> {
         let input = self.input;
         self.read_policy(
             &input.stack_policy_during_update_body,
@@ -69,7 +69,7 @@ impl Request<'_> {
         stored.record.policy = Some(
             self.new_policy()
                 .await?
-                .ok_or(Refusal::Missing("StackPolicyBody"))?,
+                .ok_or(ApiCallError::Missing("StackPolicyBody"))?,
         );
         self.region.catalog.commit(Txn::new().hold(&stored)).await?;
         Ok(json!({}))

@@ -2,24 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_sdk::Client;
 use quorate_templates::value::{fields, is_true, text};
-use quorate_templates::{Change, changes};
-use quorate_wire::access::{Demand, Need, keys, pass_role};
-use quorate_wire::frame::{Refusal, require};
+use quorate_templates::{ResourceChange, changes};
+use quorate_wire::access::{AllowRequirement, RequiredPermission, condition_keys, pass_role};
+use quorate_wire::frame::{ApiCallError, require};
 use quorate_wire::model::Operations;
 use quorate_wire::tags::check_tag_map;
 use serde_json::Value;
 
 use super::model::{Input, Op};
 use crate::definition::{fetch, prepare};
-use crate::error::Failure;
-use crate::model::{ChangeSet, Definition, Resource, Stack, Status};
-use crate::reading::read_inherent;
+use crate::error::StackError;
+use crate::model::{ChangeSet, Stack, StackDefinition, StackResource, StackStatus};
+use crate::read_resources::read_inherent;
 use crate::region::StackRegion;
 
-pub(super) struct Request<'a> {
+pub(super) struct StackRequest<'a> {
     pub(super) region: &'a StackRegion,
     pub(super) input: &'a Input,
     pub(super) client: Client,
@@ -32,8 +32,8 @@ pub(super) fn has_iam_resources(document: &Value) -> bool {
         .any(|(_, resource)| text(&resource["Type"]).starts_with("AWS::IAM::"))
 }
 
-impl Request<'_> {
-    pub(super) fn find_stack(&self) -> Result<Option<Stored<Stack>>, Refusal> {
+impl StackRequest<'_> {
+    pub(super) fn find_stack(&self) -> Result<Option<StoredRecord<Stack>>, ApiCallError> {
         if let Some(name) = self.input.stack_name.non_empty() {
             return Ok(self.region.find(name)?);
         }
@@ -46,7 +46,7 @@ impl Request<'_> {
                 .find(|set: &ChangeSet| set.arn == arn)?
                 .map(|set| set.id),
             (_, Some(id)) => view
-                .find(|resource: &Resource| resource.physical_id() == id)?
+                .find(|resource: &StackResource| resource.physical_id() == id)?
                 .map(|resource| resource.id),
             _ => None,
         };
@@ -56,9 +56,9 @@ impl Request<'_> {
             .flatten())
     }
 
-    pub(super) fn stack(&self) -> Result<Stored<Stack>, Refusal> {
+    pub(super) fn stack(&self) -> Result<StoredRecord<Stack>, ApiCallError> {
         self.find_stack()?.ok_or_else(|| {
-            Refusal::NotFound(format!(
+            ApiCallError::NotFound(format!(
                 "Stack with id {:.256} does not exist",
                 self.input.stack_name.text().unwrap_or_default()
             ))
@@ -70,7 +70,7 @@ impl Request<'_> {
     }
 
     /// The permissions that the request needs. The calls that a stack makes are authorized one by one, later.
-    pub(super) fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
+    pub(super) fn needs(&self, operation: Op) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let action = format!("cloudformation:{}", operation.name());
         let requested = || self.tags().into_iter().flatten();
         let mut untags = false;
@@ -83,34 +83,34 @@ impl Request<'_> {
                 let tags = &definition.record.tags;
                 let is_kept = |key: &String| requested().any(|(other, _)| other == *key);
                 untags = self.tags().is_some() && !tags.keys().all(is_kept);
-                Need::new(action, &stack.record.arn).resource_tags(tags)
+                RequiredPermission::new(action, &stack.record.arn).resource_tags(tags)
             }
             (None, Some(name)) => {
                 let arn = self.client.arn("cloudformation", format!("stack/{name}/*"));
-                Need::new(action, arn).resource_tags(requested())
+                RequiredPermission::new(action, arn).resource_tags(requested())
             }
-            (None, None) => Need::new(action, "*"),
+            (None, None) => RequiredPermission::new(action, "*"),
         };
         let mut needs = vec![
             own.request_tags(requested())
                 .key(
-                    keys::cloudformation::ChangeSetName,
+                    condition_keys::cloudformation::ChangeSetName,
                     self.input.change_set_name.non_empty(),
                 )
                 .key(
-                    keys::cloudformation::RoleArn,
+                    condition_keys::cloudformation::RoleArn,
                     self.input.role_arn.non_empty(),
                 )
                 .key(
-                    keys::cloudformation::TemplateUrl,
+                    condition_keys::cloudformation::TemplateUrl,
                     self.input.template_url.non_empty(),
                 )
                 .key(
-                    keys::cloudformation::ImportResourceTypes,
+                    condition_keys::cloudformation::ImportResourceTypes,
                     self.imported_types(),
                 )
                 .key(
-                    keys::cloudformation::StackPolicyUrl,
+                    condition_keys::cloudformation::StackPolicyUrl,
                     self.input.stack_policy_url.non_empty(),
                 ),
         ];
@@ -127,7 +127,7 @@ impl Request<'_> {
         ] {
             if applies {
                 let need = needs[0].for_action(format!("cloudformation:{dependent}"));
-                needs.push(need.demanding(Demand::AllowIfStrict));
+                needs.push(need.demanding(AllowRequirement::AllowIfStrict));
             }
         }
         needs.extend(
@@ -142,14 +142,14 @@ impl Request<'_> {
         Ok(needs)
     }
 
-    pub(super) async fn body(&self) -> Result<Option<String>, Refusal> {
+    pub(super) async fn body(&self) -> Result<Option<String>, ApiCallError> {
         Ok(match self.input.template_url.non_empty() {
             Some(url) => Some(fetch(&self.client, url).await?),
             None => self.input.template_body.cloned(),
         })
     }
 
-    pub(super) async fn definition(&self, stack: &Stack) -> Result<Definition, Refusal> {
+    pub(super) async fn definition(&self, stack: &Stack) -> Result<StackDefinition, ApiCallError> {
         let previous = &self.region.definition(&stack.definition)?.record;
         require(
             !self
@@ -164,15 +164,15 @@ impl Request<'_> {
             .use_previous_template
             .is_true()
             .then(|| previous.body.clone()));
-        let mut definition = Definition {
-            body: body.ok_or(Refusal::Missing("TemplateBody"))?,
+        let mut definition = StackDefinition {
+            body: body.ok_or(ApiCallError::Missing("TemplateBody"))?,
             tags: self
                 .tags()
                 .map_or_else(|| previous.tags.clone(), Iterator::collect),
             capabilities: self.input.capabilities.items().to_vec(),
-            ..Definition::default()
+            ..StackDefinition::default()
         };
-        check_tag_map(&definition.tags).map_err(Refusal::Invalid)?;
+        check_tag_map(&definition.tags).map_err(ApiCallError::Invalid)?;
         for parameter in self.input.parameters.items() {
             let name = text(&parameter["ParameterKey"]);
             let value = if is_true(&parameter["UsePreviousValue"]) {
@@ -181,7 +181,7 @@ impl Request<'_> {
                 Some(text(&parameter["ParameterValue"]))
             };
             let value = value.ok_or_else(|| {
-                Refusal::Invalid(format!("The parameter {name:.255} has no previous value."))
+                ApiCallError::Invalid(format!("The parameter {name:.255} has no previous value."))
             })?;
             definition.parameters.insert(name, value);
         }
@@ -192,7 +192,7 @@ impl Request<'_> {
                 .iter()
                 .any(|name| name.ends_with("_IAM"))
         {
-            return Err(Refusal::coded(
+            return Err(ApiCallError::coded(
                 "InsufficientCapabilitiesException",
                 "Requires capabilities : [CAPABILITY_IAM]",
             ));
@@ -204,8 +204,8 @@ impl Request<'_> {
     pub(super) async fn changes(
         &self,
         stack: &Stack,
-        new: &Definition,
-    ) -> Result<Option<Vec<Change>>, Failure> {
+        new: &StackDefinition,
+    ) -> Result<Option<Vec<ResourceChange>>, StackError> {
         let old = &self.region.definition(&stack.definition)?.record;
         let mut resources = self.region.resources(stack)?;
         let template = self.region.template(stack, new)?;
@@ -217,7 +217,7 @@ impl Request<'_> {
             resource.deployed.inherent =
                 match read_inherent(&self.client, resource, &properties).await {
                     // The caller may leave such calls to the stack's role. The replacement is then announced, to be safe.
-                    Err(Failure::Api(_)) => Value::Null,
+                    Err(StackError::Api(_)) => Value::Null,
                     read => read?,
                 };
         }
@@ -225,9 +225,12 @@ impl Request<'_> {
             .iter()
             .map(|(id, resource)| (id.as_str(), &resource.deployed));
         let changes = changes(&template, deployed.collect())?;
-        let is_settled = |resource: &Resource| match resource.status {
-            Status::CreateSkipped => self.region.skips_other_types,
-            status => matches!(status, Status::CreateComplete | Status::UpdateComplete),
+        let is_settled = |resource: &StackResource| match resource.status {
+            StackStatus::CreateSkipped => self.region.skips_other_types,
+            status => matches!(
+                status,
+                StackStatus::CreateComplete | StackStatus::UpdateComplete
+            ),
         };
         let is_same = (&old.document, &old.parameters, &old.resolved, &old.tags)
             == (&new.document, &new.parameters, &new.resolved, &new.tags);

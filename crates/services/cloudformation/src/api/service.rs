@@ -6,52 +6,59 @@ use bytes::Bytes;
 use http::Response;
 use quorate_base::RegionName;
 use quorate_control::retry;
-use quorate_sdk::{Actor, Route, run_jobs};
+use quorate_sdk::{CallDestination, CallerIdentity, run_jobs};
 use quorate_templates::value::{fields, text};
-use quorate_wire::access::{Depth, Need, Needs, Operation};
+use quorate_wire::access::{ApiOperation, ContextDepth, RequiredPermission, RequiredPermissions};
 use quorate_wire::error::{FrontDoorError, bad};
-use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal, Reply};
+use quorate_wire::frame::{
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall, Reply,
+};
 use quorate_wire::model::Operations;
-use quorate_wire::service::{Answer, Call, Service, Side};
-use quorate_wire::sigv4::Scope;
-use quorate_wire::xml::Element;
+use quorate_wire::service::{ApiResponseFuture, AwsService, LocalOrUpstream, VerifiedCall};
+use quorate_wire::sigv4::CredentialScope;
+use quorate_wire::xml::XmlElement;
 use serde_json::{Value, json};
 
 use super::model::{Input, Op};
-use super::request::Request;
+use super::request::StackRequest;
 use crate::region::StackRegion;
 
 const NAME: &str = "cloudformation";
 
-struct Stacks(Vec<Arc<StackRegion>>);
+struct StackRegions(Vec<Arc<StackRegion>>);
 
-impl Stacks {
-    fn region(&self, call: &Call) -> Result<&Arc<StackRegion>, Refusal> {
+impl StackRegions {
+    fn region(&self, call: &VerifiedCall) -> Result<&Arc<StackRegion>, ApiCallError> {
         self.0
             .iter()
             .find(|region| region.client.region == call.region)
             .ok_or_else(|| {
-                Refusal::Invalid(format!("This gateway does not serve {}.", call.region))
+                ApiCallError::Invalid(format!("This gateway does not serve {}.", call.region))
             })
     }
 
-    async fn read<'a>(&'a self, parsed: &'a Parsed<'_, Self>) -> Result<Request<'a>, Refusal> {
+    async fn read<'a>(
+        &'a self,
+        parsed: &'a ParsedCall<'_, Self>,
+    ) -> Result<StackRequest<'a>, ApiCallError> {
         let region = self.region(parsed.call)?;
         region.catalog.current_view().await?;
-        let scope = Scope::peek(&parsed.call.target, &parsed.call.headers);
+        let scope = CredentialScope::peek(&parsed.call.target, &parsed.call.headers);
         let claimed = scope.and_then(|scope| scope.region.parse::<RegionName>().ok());
-        Ok(Request {
+        Ok(StackRequest {
             claimed_region: claimed
                 .filter(|it| *it != region.client.region)
                 .map(|it| it.to_string()),
             region,
             input: &parsed.input,
-            client: region.client.acting_as(Actor::of(parsed.call, NAME)),
+            client: region
+                .client
+                .acting_as(CallerIdentity::of(parsed.call, NAME)),
         })
     }
 }
 
-async fn dispatch(operation: Op, request: Request<'_>) -> Reply {
+async fn dispatch(operation: Op, request: StackRequest<'_>) -> Reply {
     match operation {
         Op::CreateStack => request.create_stack().await,
         Op::UpdateStack => request.update_stack().await,
@@ -84,49 +91,55 @@ async fn dispatch(operation: Op, request: Request<'_>) -> Reply {
     }
 }
 
-fn elements(value: &Value) -> Vec<Element> {
+fn elements(value: &Value) -> Vec<XmlElement> {
     fields(value)
         .filter(|(_, field)| !field.is_null())
         .map(|(name, field)| element(name, field))
         .collect()
 }
 
-fn element(name: &str, value: &Value) -> Element {
+fn element(name: &str, value: &Value) -> XmlElement {
     match value {
-        Value::Object(_) => Element::new(name.to_owned()).with_all(elements(value)),
-        Value::Array(items) => {
-            Element::new(name.to_owned()).with_all(items.iter().map(|item| element("member", item)))
-        }
+        Value::Object(_) => XmlElement::new(name.to_owned()).with_all(elements(value)),
+        Value::Array(items) => XmlElement::new(name.to_owned())
+            .with_all(items.iter().map(|item| element("member", item))),
         // Replace CRLF: the XML writer cannot encode a carriage return, and would put U+FFFD into a template.
-        scalar => Element::text(name.to_owned(), text(scalar).replace("\r\n", "\n")),
+        scalar => XmlElement::text(name.to_owned(), text(scalar).replace("\r\n", "\n")),
     }
 }
 
-impl Api for Stacks {
+impl FrameworkApi for StackRegions {
     const SIGNING_NAME: &'static str = NAME;
-    const FORMAT: Format = Format::Query("http://cloudformation.amazonaws.com/doc/2010-05-15/");
-    const CODES: Codes = Codes {
+    const FORMAT: ApiFormat =
+        ApiFormat::Query("http://cloudformation.amazonaws.com/doc/2010-05-15/");
+    const CODES: ErrorCodeTable = ErrorCodeTable {
         not_found: bad("ValidationError"),
         conflict: bad("AlreadyExistsException"),
         not_offered: bad("ServiceNotOffered"),
-        ..Codes::with_invalid("ValidationError")
+        ..ErrorCodeTable::with_invalid("ValidationError")
     };
     type Op = Op;
     type Input = Input;
 
-    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+    async fn permissions(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.read(parsed).await?.needs(parsed.operation)
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
         let result =
             retry(|| async { dispatch(parsed.operation, self.read(parsed).await?).await }).await?;
-        Ok(Output::Xml(elements(&result)))
+        Ok(OperationOutput::Xml(elements(&result)))
     }
 }
 
 /// CloudFormation, in all regions that this gateway serves. A stack that the forwarded endpoint already has stays there.
-pub struct CloudFormationService(Stacks);
+pub struct CloudFormationService(StackRegions);
 
 impl CloudFormationService {
     /// Creates the service, and starts each region's stack jobs.
@@ -135,19 +148,19 @@ impl CloudFormationService {
         for region in &regions {
             tokio::spawn(run_jobs(region.catalog.clone(), region.clone()));
         }
-        CloudFormationService(Stacks(regions))
+        CloudFormationService(StackRegions(regions))
     }
 
     /// The external CloudFormation endpoint's response, if only that endpoint has the call's stack or change set. After any error,
     /// the call is served here.
-    async fn answer_elsewhere(&self, call: &Call) -> Option<Response<Bytes>> {
+    async fn forward_if_external(&self, call: &VerifiedCall) -> Option<Response<Bytes>> {
         let region = self
             .0
             .region(call)
             .ok()
             .filter(|region| region.client.endpoints.forwards(NAME))?;
-        let (operation, members) = Stacks::decode(call).ok()?;
-        let parsed = Parsed::new(call, Op::parse(&operation)?, members).ok()?;
+        let (operation, members) = StackRegions::decode(call).ok()?;
+        let parsed = ParsedCall::new(call, Op::parse(&operation)?, members).ok()?;
         if self
             .0
             .read(&parsed)
@@ -168,51 +181,56 @@ impl CloudFormationService {
         };
         region
             .client
-            .routed(Route::Forwarded)
+            .routed(CallDestination::Forwarded)
             .call(NAME, probe, &input)
             .await
             .ok()?;
         let answer = region
             .client
             .endpoints
-            .send(&Actor::of(call, NAME), Route::Forwarded, NAME, call.clone())
+            .send(
+                &CallerIdentity::of(call, NAME),
+                CallDestination::Forwarded,
+                NAME,
+                call.clone(),
+            )
             .await;
         Some(answer.unwrap_or_else(|error| self.refuse(&call.request_id, &error)))
     }
 }
 
-impl Service for CloudFormationService {
+impl AwsService for CloudFormationService {
     fn signing_name(&self) -> &'static str {
         NAME
     }
 
     /// Decides whether a call is served here or forwarded. The forwarded endpoint does not know our stacks, so it gets no call
     /// that names one.
-    fn side(&self, call: &Call) -> Side {
+    fn side(&self, call: &VerifiedCall) -> LocalOrUpstream {
         let Ok(region) = self.0.region(call) else {
-            return Side::There;
+            return LocalOrUpstream::There;
         };
-        let name = Stacks::decode(call)
+        let name = StackRegions::decode(call)
             .ok()
             .and_then(|(_, members)| members.get("StackName").map(text));
         if name.is_some_and(|name| matches!(region.find(&name), Ok(Some(_)))) {
-            Side::Here
+            LocalOrUpstream::Here
         } else {
             self.0.side(call)
         }
     }
 
-    fn operation(&self, call: &Call) -> Option<Operation> {
+    fn operation(&self, call: &VerifiedCall) -> Option<ApiOperation> {
         self.0.operation(call)
     }
 
-    fn needs<'a>(&'a self, call: &'a Call, depth: Depth) -> Needs<'a> {
+    fn needs<'a>(&'a self, call: &'a VerifiedCall, depth: ContextDepth) -> RequiredPermissions<'a> {
         self.0.needs(call, depth)
     }
 
-    fn call(&self, call: Call) -> Answer<'_> {
+    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
         Box::pin(async move {
-            match self.answer_elsewhere(&call).await {
+            match self.forward_if_external(&call).await {
                 Some(answer) => answer,
                 None => self.0.call(call).await,
             }

@@ -2,35 +2,35 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
-use quorate_sdk::{Actor, new_uuid};
-use quorate_wire::frame::{Refusal, Reply, require};
+use quorate_sdk::{CallerIdentity, new_uuid};
+use quorate_wire::frame::{ApiCallError, Reply, require};
 use quorate_wire::model::Operations;
 use serde_json::json;
 
 use super::model::Op;
-use super::request::Request;
-use crate::model::{ChangeSet, Definition, OnFailure, Operation, Stack, Status};
+use super::request::StackRequest;
+use crate::model::{ChangeSet, OnFailure, Stack, StackDefinition, StackOperation, StackStatus};
 
 fn stack_id(stack: &Stack) -> Reply {
     Ok(json!({ "StackId": stack.arn }))
 }
 
-fn require_root(stack: &Stack) -> Result<(), Refusal> {
+fn require_root(stack: &Stack) -> Result<(), ApiCallError> {
     require(stack.ancestors.is_empty(), || {
         format!("{} is a nested stack. Change its root stack.", stack.name)
     })
 }
 
-pub(super) fn require_updatable(stack: &Stack) -> Result<(), Refusal> {
+pub(super) fn require_updatable(stack: &Stack) -> Result<(), ApiCallError> {
     require_root(stack)?;
     require(
         matches!(
             stack.status,
-            Status::CreateComplete
-                | Status::UpdateComplete
-                | Status::UpdateRollbackComplete
-                | Status::CreateFailed
-                | Status::UpdateFailed
+            StackStatus::CreateComplete
+                | StackStatus::UpdateComplete
+                | StackStatus::UpdateRollbackComplete
+                | StackStatus::CreateFailed
+                | StackStatus::UpdateFailed
         ),
         || {
             format!(
@@ -41,17 +41,17 @@ pub(super) fn require_updatable(stack: &Stack) -> Result<(), Refusal> {
     )
 }
 
-impl Request<'_> {
+impl StackRequest<'_> {
     pub(super) fn is_repeated(&self, stack: &Stack) -> bool {
         stack.operation.token.is_some()
             && stack.operation.token == self.input.client_request_token.cloned()
     }
 
-    pub(super) fn operation(&self, stack: &Stack) -> Result<Operation, Refusal> {
+    pub(super) fn operation(&self, stack: &Stack) -> Result<StackOperation, ApiCallError> {
         let input = self.input;
-        Ok(Operation {
+        Ok(StackOperation {
             id: new_uuid(),
-            actor: Actor {
+            actor: CallerIdentity {
                 role: input.role_arn.non_empty().map(str::to_owned).or(stack
                     .operation
                     .actor
@@ -80,21 +80,24 @@ impl Request<'_> {
             is_forced: input.deletion_mode.text() == Some("FORCE_DELETE_STACK"),
             retains_except_on_create: input.retain_except_on_create.is_true(),
             policy: stack.policy.clone(),
-            ..Operation::default()
+            ..StackOperation::default()
         })
     }
 
     pub(super) async fn begin(
         &self,
         mut stack: Stack,
-        mut operation: Operation,
-        status: Status,
+        mut operation: StackOperation,
+        status: StackStatus,
         mut txn: Txn,
     ) -> Reply {
-        if status == Status::UpdateInProgress {
+        if status == StackStatus::UpdateInProgress {
             // A failed stack may be updated only with rollback disabled. A rollback would also remove what the failed operation has
             // created.
-            let has_failed = matches!(stack.status, Status::CreateFailed | Status::UpdateFailed);
+            let has_failed = matches!(
+                stack.status,
+                StackStatus::CreateFailed | StackStatus::UpdateFailed
+            );
             require(
                 !has_failed || operation.on_failure == OnFailure::DoNothing,
                 || {
@@ -126,8 +129,8 @@ impl Request<'_> {
     async fn deploy(
         &self,
         mut stack: Stack,
-        definition: &Definition,
-        status: Status,
+        definition: &StackDefinition,
+        status: StackStatus,
         txn: Txn,
     ) -> Reply {
         stack.definition = stack.new_record_id();
@@ -142,7 +145,7 @@ impl Request<'_> {
     pub(super) async fn create_stack(&self) -> Reply {
         match self.find_stack()? {
             Some(stored) if self.is_repeated(&stored.record) => stack_id(&stored.record),
-            Some(stored) => Err(Refusal::Conflict(format!(
+            Some(stored) => Err(ApiCallError::Conflict(format!(
                 "Stack [{}] already exists",
                 stored.record.name
             ))),
@@ -153,7 +156,7 @@ impl Request<'_> {
                 )?;
                 stack.is_protected = self.input.enable_termination_protection.is_true();
                 let definition = self.definition(&stack).await?;
-                self.deploy(stack, &definition, Status::CreateInProgress, txn)
+                self.deploy(stack, &definition, StackStatus::CreateInProgress, txn)
                     .await
             }
         }
@@ -173,7 +176,7 @@ impl Request<'_> {
         self.deploy(
             stack.clone(),
             &definition,
-            Status::UpdateInProgress,
+            StackStatus::UpdateInProgress,
             Txn::new().require(&stored),
         )
         .await
@@ -183,7 +186,7 @@ impl Request<'_> {
         let Some(stored) = self.find_stack()?.filter(|it| {
             !matches!(
                 it.record.status,
-                Status::DeleteInProgress | Status::DeleteComplete
+                StackStatus::DeleteInProgress | StackStatus::DeleteComplete
             )
         }) else {
             return Ok(json!({}));
@@ -209,7 +212,7 @@ impl Request<'_> {
         self.begin(
             stack.clone(),
             self.operation(stack)?,
-            Status::DeleteInProgress,
+            StackStatus::DeleteInProgress,
             Txn::new().require(&stored),
         )
         .await
@@ -221,16 +224,16 @@ impl Request<'_> {
         require_root(stack)?;
         let status = match (operation, stack.status, &stack.stable_definition) {
             _ if self.is_repeated(stack) => return stack_id(stack),
-            (Op::RollbackStack, Status::CreateFailed | Status::UpdateFailed, None) => {
-                Status::RollbackInProgress
+            (Op::RollbackStack, StackStatus::CreateFailed | StackStatus::UpdateFailed, None) => {
+                StackStatus::RollbackInProgress
             }
-            (Op::RollbackStack, Status::UpdateFailed, Some(_))
-            | (Op::CancelUpdateStack, Status::UpdateInProgress, Some(_))
-            | (Op::ContinueUpdateRollback, Status::UpdateRollbackFailed, Some(_)) => {
-                Status::UpdateRollbackInProgress
+            (Op::RollbackStack, StackStatus::UpdateFailed, Some(_))
+            | (Op::CancelUpdateStack, StackStatus::UpdateInProgress, Some(_))
+            | (Op::ContinueUpdateRollback, StackStatus::UpdateRollbackFailed, Some(_)) => {
+                StackStatus::UpdateRollbackInProgress
             }
             (_, status, _) => {
-                return Err(Refusal::Invalid(format!(
+                return Err(ApiCallError::Invalid(format!(
                     "{} cannot be called in the status {status}.",
                     operation.name()
                 )));
@@ -251,7 +254,7 @@ impl Request<'_> {
         require(
             !matches!(
                 stored.record.status,
-                Status::DeleteInProgress | Status::DeleteComplete
+                StackStatus::DeleteInProgress | StackStatus::DeleteComplete
             ),
             || "The stack is being deleted, or was.".into(),
         )?;

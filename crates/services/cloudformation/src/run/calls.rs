@@ -6,14 +6,14 @@
 use std::time::{Duration, Instant};
 
 use quorate_sdk::{ApiError, Client};
-use quorate_templates::types::{Request, ResourceType, Step};
+use quorate_templates::types::{DeploymentStep, ResourceApiRequest, ResourceType};
 use quorate_wire::client::{at, text, texts};
 use serde_json::{Value, json};
 
-use super::job::{Job, OUTAGE_MAX};
-use crate::error::{Failure, Result, failed};
-use crate::model::Resource;
-use crate::reading::{describe, prepare_call, read_live};
+use super::job::{OUTAGE_MAX, StackJob};
+use crate::error::{Result, StackError, failed};
+use crate::model::StackResource;
+use crate::read_resources::{describe, prepare_call, read_live};
 
 /// The timeout for a resource to become ready. A restore or a new index may take hours.
 pub(super) const READY_WITHIN: Duration = Duration::from_secs(36 * 3_600);
@@ -33,15 +33,15 @@ fn is_busy(error: &ApiError) -> bool {
         && !says(error, &["already", "still members"])
 }
 
-impl Job<'_> {
+impl StackJob<'_> {
     pub(super) async fn take_steps(
         &self,
         own: &ResourceType,
-        resource: &mut Resource,
+        resource: &mut StackResource,
         is_final: bool,
     ) -> Result<()> {
         self.resume(own, resource).await?;
-        let next = |resource: &Resource| {
+        let next = |resource: &StackResource| {
             own.next_step(
                 &resource.identity,
                 &resource.applied,
@@ -69,17 +69,19 @@ impl Job<'_> {
     pub(super) async fn describe(
         &self,
         own: &ResourceType,
-        resource: &Resource,
+        resource: &StackResource,
     ) -> Result<Option<Value>> {
-        self.despite_outages(|| describe(&self.client, own, &resource.identity, &resource.wanted))
-            .await
+        self.retry_while_unavailable(|| {
+            describe(&self.client, own, &resource.identity, &resource.wanted)
+        })
+        .await
     }
 
     /// Waits until a resource is ready or has failed, and describes it. A further call may be what repairs it.
     pub(super) async fn wait_until_settled(
         &self,
         own: &ResourceType,
-        resource: &mut Resource,
+        resource: &mut StackResource,
     ) -> Result<Value> {
         let since = Instant::now();
         while own.reading(&resource.identity, &resource.wanted).is_some() {
@@ -98,7 +100,7 @@ impl Job<'_> {
     pub(super) async fn wait_until_ready(
         &self,
         own: &ResourceType,
-        resource: &mut Resource,
+        resource: &mut StackResource,
     ) -> Result<Value> {
         let found = self.wait_until_settled(own, resource).await?;
         match unready_state(own, &found) {
@@ -111,7 +113,11 @@ impl Job<'_> {
     }
 
     /// Resends the API call that an interrupted job recorded for this resource, if any.
-    pub(super) async fn resume(&self, own: &ResourceType, resource: &mut Resource) -> Result<()> {
+    pub(super) async fn resume(
+        &self,
+        own: &ResourceType,
+        resource: &mut StackResource,
+    ) -> Result<()> {
         match resource.sent.clone() {
             Some(step) => self.take_step(own, resource, step).await,
             None => Ok(()),
@@ -121,8 +127,8 @@ impl Job<'_> {
     pub(super) async fn take_step(
         &self,
         own: &ResourceType,
-        resource: &mut Resource,
-        step: Step,
+        resource: &mut StackResource,
+        step: DeploymentStep,
     ) -> Result<()> {
         if let Some(request) = &step.request {
             let mut is_repeated = resource.sent.replace(step.clone()).is_some();
@@ -133,7 +139,7 @@ impl Job<'_> {
                     resource.identity.id = own.id.as_ref().map(|path| text(&answer, path))
                 }
                 Ok(_) => {}
-                Err(Failure::Api(error)) if !error.is_transient() => {
+                Err(StackError::Api(error)) if !error.is_transient() => {
                     let is_done = if is_creation {
                         is_repeated && self.describe(own, resource).await?.is_some()
                     } else {
@@ -164,8 +170,8 @@ impl Job<'_> {
     async fn is_needless(
         &self,
         own: &ResourceType,
-        resource: &Resource,
-        step: &Step,
+        resource: &StackResource,
+        step: &DeploymentStep,
         error: &ApiError,
         is_repeated: bool,
     ) -> Result<bool> {
@@ -191,7 +197,7 @@ impl Job<'_> {
             return Ok(false);
         }
         let live = self
-            .despite_outages(|| read_live(&self.client, own, resource))
+            .retry_while_unavailable(|| read_live(&self.client, own, resource))
             .await;
         match live {
             Ok(live) => Ok(live.is_some_and(|live| {
@@ -202,7 +208,7 @@ impl Job<'_> {
                 )
             })),
             // The step's own refusal says more than that of a call which the stack may have no permission for.
-            Err(Failure::Api(_)) => Ok(false),
+            Err(StackError::Api(_)) => Ok(false),
             Err(error) => Err(error),
         }
     }
@@ -211,26 +217,26 @@ impl Job<'_> {
     pub(super) async fn send(
         &self,
         client: &Client,
-        request: &Request,
+        request: &ResourceApiRequest,
         is_repeated: &mut bool,
     ) -> Result<Value> {
         let since = Instant::now();
         loop {
             match self.send_once(client, request).await {
-                Err(Failure::Api(error))
+                Err(StackError::Api(error))
                     if error.is_transient() && since.elapsed() < OUTAGE_MAX =>
                 {
                     *is_repeated = true
                 }
-                Err(Failure::Api(error)) if is_busy(&error) && since.elapsed() < BUSY_MAX => {}
+                Err(StackError::Api(error)) if is_busy(&error) && since.elapsed() < BUSY_MAX => {}
                 answer => return answer,
             }
             self.pause(since, Duration::MAX).await?;
         }
     }
 
-    async fn send_once(&self, client: &Client, request: &Request) -> Result<Value> {
-        let Request { api, operation, .. } = request;
+    async fn send_once(&self, client: &Client, request: &ResourceApiRequest) -> Result<Value> {
+        let ResourceApiRequest { api, operation, .. } = request;
         let (client, mut input) = prepare_call(client, request).await?;
         if ["CreatePolicyVersion", "DeletePolicy"].contains(&operation.as_str()) {
             delete_old_versions(&client, &input["PolicyArn"]).await?;

@@ -3,13 +3,13 @@
 
 use std::cmp::Reverse;
 
-use super::job::Job;
-use super::provider::Provider;
+use super::job::StackJob;
+use super::provider::ResourceProvider;
 use crate::error::{Result, failed};
-use crate::model::{Resource, STACK_TYPE, Status};
+use crate::model::{STACK_TYPE, StackResource, StackStatus};
 
-impl Job<'_> {
-    fn all_resources(&self) -> Result<Vec<Resource>> {
+impl StackJob<'_> {
+    fn all_resources(&self) -> Result<Vec<StackResource>> {
         Ok(self
             .stack()
             .records(self.region.view())?
@@ -40,10 +40,10 @@ impl Job<'_> {
             .into_iter()
             .partition(|resource| resource.definition == self.stack().definition);
         let mut failures = Vec::new();
-        let is_due = |resource: &&mut Resource| {
+        let is_due = |resource: &&mut StackResource| {
             matches!(
                 resource.status,
-                Status::CreateComplete | Status::UpdateComplete
+                StackStatus::CreateComplete | StackStatus::UpdateComplete
             ) && !self
                 .stack()
                 .operation
@@ -51,7 +51,7 @@ impl Job<'_> {
                 .contains(&resource.logical_id)
         };
         // A replica is promoted before its source goes.
-        let is_nested = |resource: &&mut Resource| resource.deployed.kind == STACK_TYPE;
+        let is_nested = |resource: &&mut StackResource| resource.deployed.kind == STACK_TYPE;
         for resource in kept.iter_mut().filter(is_due).filter(|it| !is_nested(it)) {
             failures.extend(self.finish_and_report(resource).await?);
         }
@@ -71,12 +71,12 @@ impl Job<'_> {
     }
 
     /// Takes a resource's last steps, and returns the reason of their failure.
-    async fn finish_and_report(&self, resource: &mut Resource) -> Result<Option<String>> {
+    async fn finish_and_report(&self, resource: &mut StackResource) -> Result<Option<String>> {
         let Err(error) = self.finish(resource).await else {
             return Ok(None);
         };
         let reason = error.reason()?;
-        self.report(resource, Status::UpdateFailed, Some(reason.clone()))
+        self.report(resource, StackStatus::UpdateFailed, Some(reason.clone()))
             .await?;
         Ok(Some(format!("{}: {reason}", resource.logical_id)))
     }
@@ -84,20 +84,20 @@ impl Job<'_> {
     /// Removes resources in dependency order, and returns the reasons of any failures.
     async fn remove_in_order(
         &self,
-        mut left: Vec<Resource>,
-        kept: &[Resource],
+        mut left: Vec<StackResource>,
+        kept: &[StackResource],
         abandons: bool,
     ) -> Result<Vec<String>> {
         // Delete in reverse order of creation, which is known to work. Templates omit some dependencies, as when two resources get
         // a name from one parameter.
         // Groups go last, since a database keeps one that its template no longer names.
-        let is_group = |it: &Resource| {
+        let is_group = |it: &StackResource| {
             ["ParameterGroup", "OptionGroup"]
                 .iter()
                 .any(|end| it.deployed.kind.ends_with(end))
         };
         left.sort_by_key(|resource| (is_group(resource), Reverse(resource.position)));
-        let mut stuck: Vec<Resource> = Vec::new();
+        let mut stuck: Vec<StackResource> = Vec::new();
         let mut failures = Vec::new();
         loop {
             let free = left.iter().position(|resource| {
@@ -115,7 +115,7 @@ impl Job<'_> {
             if let Err(error) = Box::pin(self.remove(&mut resource, kept)).await {
                 let reason = error.reason()?;
                 failures.push(format!("{}: {reason}", resource.logical_id));
-                self.report(&mut resource, Status::DeleteFailed, Some(reason))
+                self.report(&mut resource, StackStatus::DeleteFailed, Some(reason))
                     .await?;
                 stuck.push(resource);
             }
@@ -129,17 +129,20 @@ impl Job<'_> {
     }
 
     /// Takes a resource out of the stack, and deletes it if the gate clears that.
-    async fn remove(&self, resource: &mut Resource, kept: &[Resource]) -> Result<()> {
+    async fn remove(&self, resource: &mut StackResource, kept: &[StackResource]) -> Result<()> {
         let Some(clearance) = self.clear_for_deletion(resource, kept).await? else {
             return self.retain(resource).await;
         };
-        let provider = Provider::of(&resource.deployed.kind);
-        self.report(resource, Status::DeleteInProgress, None)
+        let provider = ResourceProvider::of(&resource.deployed.kind);
+        self.report(resource, StackStatus::DeleteInProgress, None)
             .await?;
         match self.delete(provider, resource, clearance).await {
-            Ok(()) => self.report(resource, Status::DeleteComplete, None).await?,
+            Ok(()) => {
+                self.report(resource, StackStatus::DeleteComplete, None)
+                    .await?
+            }
             Err(error) if self.may_skip(provider, resource) => {
-                self.report(resource, Status::DeleteSkipped, Some(error.reason()?))
+                self.report(resource, StackStatus::DeleteSkipped, Some(error.reason()?))
                     .await?
             }
             Err(error) => return Err(error),
@@ -147,10 +150,12 @@ impl Job<'_> {
         Ok(())
     }
 
-    async fn retain(&self, resource: &mut Resource) -> Result<()> {
-        if let Provider::Nested = Provider::of(&resource.deployed.kind) {
+    async fn retain(&self, resource: &mut StackResource) -> Result<()> {
+        if let ResourceProvider::Nested = ResourceProvider::of(&resource.deployed.kind) {
             self.release_nested(resource).await?;
         }
-        Ok(self.report(resource, Status::DeleteSkipped, None).await?)
+        Ok(self
+            .report(resource, StackStatus::DeleteSkipped, None)
+            .await?)
     }
 }

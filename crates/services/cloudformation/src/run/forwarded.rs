@@ -3,32 +3,32 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_sdk::{Client, Route};
+use quorate_sdk::{CallDestination, Client};
 use quorate_templates::value::is_same;
-use quorate_templates::{Declared, REF};
+use quorate_templates::{DeclaredResource, REF};
 use quorate_wire::client::{at, text};
 use serde_json::{Value, json};
 
-use super::job::Job;
-use crate::error::{Failure, Result, failed};
-use crate::model::Resource;
-use crate::references::resolve;
+use super::job::StackJob;
+use crate::dynamic_references::resolve;
+use crate::error::{Result, StackError, failed};
+use crate::model::StackResource;
 
 const READY_WITHIN: Duration = Duration::from_secs(900);
 /// The resource's logical id in its one-resource stack at the external endpoint. Generated names contain it, so it is short.
 const ID: &str = "R";
 
-impl Job<'_> {
+impl StackJob<'_> {
     /// A client for the forwarded endpoint. It does not use the stack's role, which seldom has CloudFormation permissions.
-    fn other_side(&self) -> Client {
-        let mut client = self.client.routed(Route::Forwarded);
+    fn forwarded_client(&self) -> Client {
+        let mut client = self.client.routed(CallDestination::Forwarded);
         client.actor.role = None;
         client
     }
 
-    async fn ask(&self, operation: &str, resource: &Resource) -> Result<Option<Value>> {
+    async fn ask(&self, operation: &str, resource: &StackResource) -> Result<Option<Value>> {
         self.read(
-            &self.other_side(),
+            &self.forwarded_client(),
             "cloudformation",
             operation,
             &json!({ "StackName": resource.identity.name }),
@@ -38,7 +38,7 @@ impl Job<'_> {
 
     /// Waits until the resource's one-resource stack at the external CloudFormation endpoint has no operation in progress, and
     /// describes it. None if that stack is deleted.
-    async fn settled(&self, resource: &Resource) -> Result<Option<Value>> {
+    async fn settled(&self, resource: &StackResource) -> Result<Option<Value>> {
         let since = Instant::now();
         while let Some(answer) = self.ask("DescribeStacks", resource).await?
             && let Some(stack) = at(&answer, "Stacks.member").pop()
@@ -56,12 +56,12 @@ impl Job<'_> {
 
     pub(super) async fn apply_forwarded(
         &self,
-        declared: &Declared,
-        resource: &mut Resource,
+        declared: &DeclaredResource,
+        resource: &mut StackResource,
     ) -> Result<()> {
         let stack = match self.deploy_forwarded(declared, resource).await {
             // The endpoint has refused the update as well, so there is nothing to put back.
-            Err(Failure::Template(_))
+            Err(StackError::Template(_))
                 if self.is_rollback()
                     && is_same(&resource.applied, &resource.deployed.properties) =>
             {
@@ -89,8 +89,8 @@ impl Job<'_> {
     /// Creates or updates the resource's stack at the forwarded endpoint, and describes it.
     async fn deploy_forwarded(
         &self,
-        declared: &Declared,
-        resource: &mut Resource,
+        declared: &DeclaredResource,
+        resource: &mut StackResource,
     ) -> Result<Value> {
         let kind = &declared.kind;
         // Refuse custom resources: an emulator that cannot run their Lambda function would wait for its answer forever.
@@ -111,7 +111,7 @@ impl Job<'_> {
         resource.identity.id = Some(resource.identity.name.clone());
         self.save(resource).await?;
         let answer = self
-            .other_side()
+            .forwarded_client()
             .call(
                 "cloudformation",
                 if exists { "UpdateStack" } else { "CreateStack" },
@@ -157,7 +157,7 @@ impl Job<'_> {
         Ok(stack)
     }
 
-    pub(super) async fn delete_forwarded(&self, resource: &Resource) -> Result<()> {
+    pub(super) async fn delete_forwarded(&self, resource: &StackResource) -> Result<()> {
         self.ask("DeleteStack", resource).await?;
         match self.settled(resource).await? {
             Some(stack) => Err(failed(format!(
@@ -169,7 +169,7 @@ impl Job<'_> {
     }
 }
 
-fn template(declared: &Declared, resource: &Resource) -> Value {
+fn template(declared: &DeclaredResource, resource: &StackResource) -> Value {
     let mut properties = resource.deployed.properties.clone();
     // Give the function a fixed name: moto would otherwise rename it at each update.
     if declared.kind == "AWS::Lambda::Function" && properties["FunctionName"].is_null() {
@@ -200,8 +200,8 @@ fn template(declared: &Declared, resource: &Resource) -> Value {
 /// Sets a resource's attributes from its stack's outputs, and returns the names of those that it lacks.
 fn read_attributes<'d>(
     stack: &Value,
-    declared: &'d Declared,
-    resource: &mut Resource,
+    declared: &'d DeclaredResource,
+    resource: &mut StackResource,
 ) -> Vec<&'d str> {
     let mut missing = Vec::new();
     let outputs = at(stack, "Outputs.member");

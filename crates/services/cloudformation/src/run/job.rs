@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Stored, Txn, View};
-use quorate_sdk::{Client, Jobs};
+use quorate_control::{CatalogError, StoredRecord, Txn, View};
+use quorate_sdk::{Client, LeasedJobs};
 use serde_json::Value;
 
-use crate::error::{Failure, Result, failed};
-use crate::model::{Resource, Stack, Status};
+use crate::error::{Result, StackError, failed};
+use crate::model::{Stack, StackResource, StackStatus};
 use crate::region::StackRegion;
 
 /// How long a call is retried while its API is unavailable.
 pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(300);
 
-impl Jobs for StackRegion {
+impl LeasedJobs for StackRegion {
     const NAME: &'static str = "stacks";
     /// The ids of a stack and of the operation (such as an update) that runs on it.
     type Key = (String, String);
@@ -39,24 +39,24 @@ impl Jobs for StackRegion {
         else {
             return Ok(());
         };
-        let mut job = Job::new(self, stored);
+        let mut job = StackJob::new(self, stored);
         // Rewrite the stack's record unchanged, which fences any earlier job of this stack.
         job.stored.revision = self.catalog.commit(Txn::new().hold(&job.stored)).await?;
         job.run_until(|_| false).await
     }
 }
 
-pub(super) struct Job<'a> {
+pub(super) struct StackJob<'a> {
     pub(super) region: &'a StackRegion,
-    pub(super) stored: Stored<Stack>,
+    pub(super) stored: StoredRecord<Stack>,
     pub(super) client: Client,
 }
 
-impl<'a> Job<'a> {
-    pub(super) fn new(region: &'a StackRegion, stored: Stored<Stack>) -> Job<'a> {
-        Job {
+impl<'a> StackJob<'a> {
+    pub(super) fn new(region: &'a StackRegion, stored: StoredRecord<Stack>) -> StackJob<'a> {
+        StackJob {
             region,
-            client: region.client.acting_as(quorate_sdk::Actor {
+            client: region.client.acting_as(quorate_sdk::CallerIdentity {
                 source: stored.record.arn.clone(),
                 ..stored.record.operation.actor.clone()
             }),
@@ -69,7 +69,7 @@ impl<'a> Job<'a> {
     }
 
     pub(super) fn is_rollback(&self) -> bool {
-        self.stack().status == Status::UpdateRollbackInProgress
+        self.stack().status == StackStatus::UpdateRollbackInProgress
     }
 
     pub(super) async fn commit(&self, txn: Txn) -> Result<(), CatalogError> {
@@ -83,7 +83,7 @@ impl<'a> Job<'a> {
     /// Commits the stack's record with a new status, in one transaction with the writes in `txn`.
     pub(super) async fn enter(
         &mut self,
-        status: Status,
+        status: StackStatus,
         reason: Option<String>,
         txn: Txn,
     ) -> Result<(), CatalogError> {
@@ -96,23 +96,23 @@ impl<'a> Job<'a> {
         Ok(())
     }
 
-    pub(super) async fn save(&self, resource: &Resource) -> Result<(), CatalogError> {
+    pub(super) async fn save(&self, resource: &StackResource) -> Result<(), CatalogError> {
         self.commit(Txn::new().put(&resource.id, resource)).await
     }
 
     /// Writes a stack resource's new status, with an event. A completed deletion removes the resource's record.
     pub(super) async fn report(
         &self,
-        resource: &mut Resource,
-        status: Status,
+        resource: &mut StackResource,
+        status: StackStatus,
         reason: Option<String>,
     ) -> Result<(), CatalogError> {
         resource.status = status;
         resource.reason = reason;
         resource.changed_at = UnixMillis::now();
         let txn = match status {
-            Status::DeleteComplete | Status::DeleteSkipped => {
-                Txn::new().discard::<Resource>(&resource.id)
+            StackStatus::DeleteComplete | StackStatus::DeleteSkipped => {
+                Txn::new().discard::<StackResource>(&resource.id)
             }
             _ => Txn::new().put(&resource.id, resource),
         };
@@ -124,7 +124,7 @@ impl<'a> Job<'a> {
     }
 
     pub(super) fn check_deadline(&self) -> Result<()> {
-        if self.stack().status == Status::CreateInProgress
+        if self.stack().status == StackStatus::CreateInProgress
             && self
                 .stack()
                 .operation
@@ -167,18 +167,18 @@ impl<'a> Job<'a> {
                 answer => Ok(Some(answer?)),
             }
         };
-        self.despite_outages(call).await
+        self.retry_while_unavailable(call).await
     }
 
     /// Repeats reads while their API is unavailable.
-    pub(super) async fn despite_outages<T, F: Future<Output = Result<T>>>(
+    pub(super) async fn retry_while_unavailable<T, F: Future<Output = Result<T>>>(
         &self,
         read: impl Fn() -> F,
     ) -> Result<T> {
         let since = Instant::now();
         loop {
             match read().await {
-                Err(Failure::Api(error))
+                Err(StackError::Api(error))
                     if error.is_transient() && since.elapsed() < OUTAGE_MAX => {}
                 answer => return answer,
             }

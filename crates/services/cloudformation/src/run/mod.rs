@@ -3,13 +3,13 @@
 
 mod calls;
 mod cleanup;
-mod converge;
+mod deletion_checks;
+mod deploy;
 mod forwarded;
-mod gate;
 mod job;
+mod native_resources;
 mod nested;
-mod own;
 mod phases;
 mod provider;
-mod refresh;
-mod restart;
+mod refresh_references;
+mod restart_database;

@@ -6,15 +6,17 @@ use quorate_templates::REF;
 use quorate_templates::value::{fields, items, text};
 use serde_json::json;
 
-use super::job::Job;
+use super::job::StackJob;
 use crate::definition::{fetch, prepare};
 use crate::error::{Result, failed};
-use crate::model::{Definition, Imports, OnFailure, Operation, Resource, Stack, Status};
+use crate::model::{
+    OnFailure, ResourceImports, Stack, StackDefinition, StackOperation, StackResource, StackStatus,
+};
 
 const DEPTH_MAX: usize = 8;
 
-impl Job<'_> {
-    fn inherited_operation(&self, resource: &Resource, child: &Stack) -> Operation {
+impl StackJob<'_> {
+    fn inherited_operation(&self, resource: &StackResource, child: &Stack) -> StackOperation {
         let own = &self.stack().operation;
         let prefix = format!("{}.", resource.identity.name);
         let passed_over = own
@@ -22,29 +24,29 @@ impl Job<'_> {
             .iter()
             .filter(|id| id.contains('.'))
             .map(|id| id.strip_prefix(&prefix).unwrap_or(id).to_owned());
-        Operation {
+        StackOperation {
             on_failure: OnFailure::DoNothing,
             change_set: None,
             policy: child.policy.clone(),
-            imports: Imports::new(),
+            imports: ResourceImports::new(),
             is_import: false,
             passed_over: passed_over.collect(),
             ..own.clone()
         }
     }
 
-    fn child(&self, resource: &Resource) -> Result<Option<Job<'_>>> {
+    fn child(&self, resource: &StackResource) -> Result<Option<StackJob<'_>>> {
         let stored = self
             .region
             .find(&resource.identity.name)?
             .filter(|child| child.record.ancestors.last() == Some(&self.stack().arn));
         Ok(stored.map(|mut stored| {
             stored.record.operation = self.inherited_operation(resource, &stored.record);
-            Job::new(self.region, stored)
+            StackJob::new(self.region, stored)
         }))
     }
 
-    pub(super) async fn apply_nested(&self, resource: &mut Resource) -> Result<()> {
+    pub(super) async fn apply_nested(&self, resource: &mut StackResource) -> Result<()> {
         let is_rollback = self.is_rollback();
         if !is_rollback {
             self.begin_nested(resource).await?;
@@ -60,21 +62,21 @@ impl Job<'_> {
         if is_rollback
             && matches!(
                 child.stack().status,
-                Status::UpdateInProgress
-                    | Status::UpdateCompleteCleanupInProgress
-                    | Status::UpdateFailed
-                    | Status::UpdateRollbackFailed
+                StackStatus::UpdateInProgress
+                    | StackStatus::UpdateCompleteCleanupInProgress
+                    | StackStatus::UpdateFailed
+                    | StackStatus::UpdateRollbackFailed
             )
         {
             child
                 .enter(
-                    Status::UpdateRollbackInProgress,
+                    StackStatus::UpdateRollbackInProgress,
                     Some("Initiated by parent stack".into()),
                     Txn::new(),
                 )
                 .await?;
         }
-        child.run_until(Status::is_cleanup).await?;
+        child.run_until(StackStatus::is_cleanup).await?;
         require_success(child.stack())?;
         resource.deployed.attributes.retain(|name, _| name == REF);
         resource.deployed.attributes.extend(
@@ -87,7 +89,7 @@ impl Job<'_> {
         Ok(())
     }
 
-    async fn begin_nested(&self, resource: &Resource) -> Result<()> {
+    async fn begin_nested(&self, resource: &StackResource) -> Result<()> {
         if self.stack().ancestors.len() >= DEPTH_MAX {
             return Err(failed(format!(
                 "Stacks are nested deeper than {DEPTH_MAX} levels."
@@ -104,13 +106,13 @@ impl Job<'_> {
                     ..stored.record.clone()
                 },
                 Txn::new().require(&stored),
-                Status::UpdateInProgress,
+                StackStatus::UpdateInProgress,
             ),
             None => {
                 let (stack, txn) = self
                     .region
                     .new_stack(&resource.identity.name, self.stack().claimed_region.clone())?;
-                (stack, txn, Status::CreateInProgress)
+                (stack, txn, StackStatus::CreateInProgress)
             }
         };
         let properties = &resource.deployed.properties;
@@ -138,11 +140,11 @@ impl Job<'_> {
             self.region,
             &self.client,
             &child,
-            Definition {
+            StackDefinition {
                 body,
                 parameters,
                 tags,
-                ..Definition::default()
+                ..StackDefinition::default()
             },
         )
         .await?;
@@ -161,26 +163,26 @@ impl Job<'_> {
             .await?)
     }
 
-    pub(super) async fn finish_nested(&self, resource: &Resource) -> Result<()> {
+    pub(super) async fn finish_nested(&self, resource: &StackResource) -> Result<()> {
         if let Some(mut child) = self.child(resource)? {
             child.run_until(|_| false).await?;
         }
         Ok(())
     }
 
-    pub(super) async fn delete_nested(&self, resource: &Resource) -> Result<()> {
+    pub(super) async fn delete_nested(&self, resource: &StackResource) -> Result<()> {
         let Some(mut child) = self.child(resource)? else {
             return Ok(());
         };
         child
-            .enter(Status::DeleteInProgress, None, Txn::new())
+            .enter(StackStatus::DeleteInProgress, None, Txn::new())
             .await?;
         child.run_until(|_| false).await?;
         require_success(child.stack())
     }
 
     /// Detaches a retained nested stack, which becomes a root stack.
-    pub(super) async fn release_nested(&self, resource: &Resource) -> Result<()> {
+    pub(super) async fn release_nested(&self, resource: &StackResource) -> Result<()> {
         let Some(mut child) = self.child(resource)? else {
             return Ok(());
         };

@@ -1,18 +1,19 @@
 //! A stack's status transitions.
 
-use quorate_base::{Boxed, UnixMillis};
-use quorate_control::{CatalogError, Record, Stored, Txn};
+use quorate_base::{BoxedFuture, UnixMillis};
+use quorate_control::{CatalogError, Record, StoredRecord, Txn};
 
-use super::job::Job;
+use super::job::StackJob;
 use crate::drift::{DriftDetection, ResourceDrift};
 use crate::model::{
-    ChangeSet, Definition, Event, NOT_ROLLED_BACK, OnFailure, Resource, Stack, StackName, Status,
+    ChangeSet, NOT_ROLLED_BACK, OnFailure, Stack, StackDefinition, StackEvent, StackNameClaim,
+    StackResource, StackStatus,
 };
 
 const EVENTS_MAX: usize = 5_000;
 const DELETED_STACKS_MAX: usize = 50;
 
-fn discard<R: Record>(txn: Txn, records: impl IntoIterator<Item = Stored<R>>) -> Txn {
+fn discard<R: Record>(txn: Txn, records: impl IntoIterator<Item = StoredRecord<R>>) -> Txn {
     records
         .into_iter()
         .fold(txn, |txn, record| txn.discard::<R>(&record.id))
@@ -25,12 +26,12 @@ fn joined(reasons: [Option<String>; 2]) -> Option<String> {
         .reduce(|first, second| format!("{first} {second}"))
 }
 
-impl Job<'_> {
+impl StackJob<'_> {
     /// Advances the stack through its statuses. Boxed, because nested stacks recurse.
     pub(super) fn run_until(
         &mut self,
-        stops: fn(Status) -> bool,
-    ) -> Boxed<'_, Result<(), CatalogError>> {
+        stops: fn(StackStatus) -> bool,
+    ) -> BoxedFuture<'_, Result<(), CatalogError>> {
         Box::pin(async move {
             while self.stack().status.is_running() && !stops(self.stack().status) {
                 self.phase().await?;
@@ -40,7 +41,7 @@ impl Job<'_> {
     }
 
     async fn phase(&mut self) -> Result<(), CatalogError> {
-        use Status::*;
+        use StackStatus::*;
         let status = self.stack().status;
         let outcome = match status {
             CreateInProgress | UpdateInProgress | UpdateRollbackInProgress => {
@@ -121,13 +122,13 @@ impl Job<'_> {
         let stack = &mut self.stored.record;
         stack.stable_definition = Some(stack.definition.clone());
         let new = stack
-            .records::<Resource>(view)?
+            .records::<StackResource>(view)?
             .into_iter()
             .filter(|it| !it.record.is_stable || it.record.undo.is_some());
         let txn = new.fold(Txn::new(), |txn, it| {
             txn.put(
                 &it.id,
-                &Resource {
+                &StackResource {
                     is_stable: true,
                     undo: None,
                     ..it.record
@@ -137,14 +138,14 @@ impl Job<'_> {
         let txn = discard(
             txn,
             stack
-                .records::<Definition>(view)?
+                .records::<StackDefinition>(view)?
                 .into_iter()
                 .filter(|it| it.id != stack.definition),
         );
         Ok(discard(
             txn,
             stack
-                .records::<Event>(view)?
+                .records::<StackEvent>(view)?
                 .into_iter()
                 .rev()
                 .skip(EVENTS_MAX),
@@ -157,8 +158,8 @@ impl Job<'_> {
         let view = self.region.view();
         let stack = &mut self.stored.record;
         stack.deleted_at = Some(UnixMillis::now());
-        let mut txn = Txn::new().discard::<StackName>(&stack.name);
-        txn = discard(txn, stack.records::<Definition>(view)?);
+        let mut txn = Txn::new().discard::<StackNameClaim>(&stack.name);
+        txn = discard(txn, stack.records::<StackDefinition>(view)?);
         txn = discard(txn, stack.records::<ChangeSet>(view)?);
         txn = discard(txn, stack.records::<DriftDetection>(view)?);
         txn = discard(txn, stack.records::<ResourceDrift>(view)?);
@@ -167,7 +168,7 @@ impl Job<'_> {
         for old in deleted.iter().rev().skip(DELETED_STACKS_MAX) {
             txn = discard(
                 txn.discard::<Stack>(&old.id),
-                old.record.records::<Event>(view)?,
+                old.record.records::<StackEvent>(view)?,
             );
         }
         Ok(txn)

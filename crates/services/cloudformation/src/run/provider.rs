@@ -1,15 +1,15 @@
 //! CloudFormation's resource providers: they create each type of stack resource, or skip it.
 
-use quorate_templates::types::{Identity, ResourceType};
+use quorate_templates::types::{ResourceIdentity, ResourceType};
 use quorate_templates::value::{set, text};
-use quorate_templates::{Declared, REF, SKIPPED};
+use quorate_templates::{DeclaredResource, REF, SKIPPED};
 use quorate_wire::client::texts;
 use serde_json::{Value, json};
 
-use super::gate::Clearance;
-use super::job::Job;
+use super::deletion_checks::DeletionApproval;
+use super::job::StackJob;
 use crate::error::{Result, failed};
-use crate::model::{Resource, STACK_TYPE};
+use crate::model::{STACK_TYPE, StackResource};
 
 /// Resource types that are never forwarded. The forwarded endpoint cannot see our resources, so it would only pretend to create
 /// these.
@@ -22,7 +22,7 @@ const NEVER_FORWARDED: [&str; 5] = [
 ];
 
 #[derive(Clone, Copy)]
-pub(super) enum Provider {
+pub(super) enum ResourceProvider {
     Own(&'static ResourceType),
     Nested,
     SecretAttachment,
@@ -31,23 +31,29 @@ pub(super) enum Provider {
     Other,
 }
 
-impl Provider {
-    pub(super) fn of(kind: &str) -> Provider {
+impl ResourceProvider {
+    pub(super) fn of(kind: &str) -> ResourceProvider {
         match kind {
-            STACK_TYPE => Provider::Nested,
-            "AWS::SecretsManager::SecretTargetAttachment" => Provider::SecretAttachment,
-            "AWS::CDK::Metadata" | "AWS::CloudFormation::WaitConditionHandle" => Provider::Inert,
-            _ => ResourceType::named(kind).map_or(Provider::Other, Provider::Own),
+            STACK_TYPE => ResourceProvider::Nested,
+            "AWS::SecretsManager::SecretTargetAttachment" => ResourceProvider::SecretAttachment,
+            "AWS::CDK::Metadata" | "AWS::CloudFormation::WaitConditionHandle" => {
+                ResourceProvider::Inert
+            }
+            _ => ResourceType::named(kind).map_or(ResourceProvider::Other, ResourceProvider::Own),
         }
     }
 }
 
-impl Job<'_> {
+impl StackJob<'_> {
     /// Whether a stack resource needs no update, given that its template properties are unchanged.
-    pub(super) fn is_current(&self, provider: Provider, resource: &Resource) -> Result<bool> {
+    pub(super) fn is_current(
+        &self,
+        provider: ResourceProvider,
+        resource: &StackResource,
+    ) -> Result<bool> {
         Ok(match provider {
-            Provider::Own(own) => self.settings(own, resource)? == resource.wanted,
-            Provider::Nested => false,
+            ResourceProvider::Own(own) => self.settings(own, resource)? == resource.wanted,
+            ResourceProvider::Nested => false,
             _ => true,
         })
     }
@@ -55,26 +61,30 @@ impl Job<'_> {
     /// Creates or updates a resource, and sets its attributes.
     pub(super) async fn apply(
         &self,
-        provider: Provider,
-        declared: &Declared,
-        resource: &mut Resource,
+        provider: ResourceProvider,
+        declared: &DeclaredResource,
+        resource: &mut StackResource,
         is_retuned: bool,
     ) -> Result<()> {
         let kind = &declared.kind;
         let id = match provider {
-            Provider::Own(own) => return Box::pin(self.apply_own(own, resource, is_retuned)).await,
-            Provider::Nested => return Box::pin(self.apply_nested(resource)).await,
-            Provider::SecretAttachment => {
+            ResourceProvider::Own(own) => {
+                return Box::pin(self.apply_own(own, resource, is_retuned)).await;
+            }
+            ResourceProvider::Nested => return Box::pin(self.apply_nested(resource)).await,
+            ResourceProvider::SecretAttachment => {
                 Box::pin(self.attach_secret(&resource.deployed.properties)).await?
             }
-            Provider::Inert => json!(resource.identity.name),
-            Provider::Other if NEVER_FORWARDED.iter().any(|start| kind.starts_with(start)) => {
+            ResourceProvider::Inert => json!(resource.identity.name),
+            ResourceProvider::Other
+                if NEVER_FORWARDED.iter().any(|start| kind.starts_with(start)) =>
+            {
                 return Err(failed(format!("Quorate does not offer the type {kind}.")));
             }
-            Provider::Other if self.client.endpoints.forwards("cloudformation") => {
+            ResourceProvider::Other if self.client.endpoints.forwards("cloudformation") => {
                 return Box::pin(self.apply_forwarded(declared, resource)).await;
             }
-            Provider::Other => {
+            ResourceProvider::Other => {
                 return Err(failed(format!(
                     "Quorate does not offer the type {kind}. The setting `forward` names an endpoint for it, and `skip_other_types` leaves it out."
                 )));
@@ -86,24 +96,24 @@ impl Job<'_> {
     }
 
     /// Applies the destructive parts of a resource's update, which are deferred to the cleanup phase.
-    pub(super) async fn finish(&self, resource: &mut Resource) -> Result<()> {
-        match Provider::of(&resource.deployed.kind) {
-            Provider::Own(own) => Box::pin(self.take_steps(own, resource, true)).await,
-            Provider::Nested => self.finish_nested(resource).await,
+    pub(super) async fn finish(&self, resource: &mut StackResource) -> Result<()> {
+        match ResourceProvider::of(&resource.deployed.kind) {
+            ResourceProvider::Own(own) => Box::pin(self.take_steps(own, resource, true)).await,
+            ResourceProvider::Nested => self.finish_nested(resource).await,
             _ => Ok(()),
         }
     }
 
     pub(super) async fn delete(
         &self,
-        provider: Provider,
-        resource: &mut Resource,
-        clearance: Clearance,
+        provider: ResourceProvider,
+        resource: &mut StackResource,
+        clearance: DeletionApproval,
     ) -> Result<()> {
         match provider {
-            Provider::Own(own) => Box::pin(self.delete_own(own, resource, clearance)).await,
-            Provider::Nested => Box::pin(self.delete_nested(resource)).await,
-            Provider::Other if resource.identity.id.is_some() => {
+            ResourceProvider::Own(own) => Box::pin(self.delete_own(own, resource, clearance)).await,
+            ResourceProvider::Nested => Box::pin(self.delete_nested(resource)).await,
+            ResourceProvider::Other if resource.identity.id.is_some() => {
                 Box::pin(self.delete_forwarded(resource)).await
             }
             _ => Ok(()),
@@ -112,15 +122,15 @@ impl Job<'_> {
 
     /// Whether `skip_other_types` lets the stack skip this resource. That covers other services' types, and Quorate's own that hold
     /// no data and need Lambda or a skipped resource.
-    pub(super) fn may_skip(&self, provider: Provider, resource: &Resource) -> bool {
+    pub(super) fn may_skip(&self, provider: ResourceProvider, resource: &StackResource) -> bool {
         self.region.skips_other_types
             && match provider {
-                Provider::Own(own) => {
+                ResourceProvider::Own(own) => {
                     !own.holds_data
                         && (own.api == "lambda"
                             || resource.deployed.properties.to_string().contains(SKIPPED))
                 }
-                Provider::Other => true,
+                ResourceProvider::Other => true,
                 _ => false,
             }
     }
@@ -128,11 +138,11 @@ impl Job<'_> {
     /// Whether a creation that failed for this reason is skipped. A mapping's own mistakes are not.
     pub(super) fn may_skip_creation(
         &self,
-        provider: Provider,
-        resource: &Resource,
+        provider: ResourceProvider,
+        resource: &StackResource,
         reason: &str,
     ) -> bool {
-        let is_mapping = matches!(provider, Provider::Own(own) if own.api == "lambda");
+        let is_mapping = matches!(provider, ResourceProvider::Own(own) if own.api == "lambda");
         let is_of_table =
             text(&resource.deployed.properties["EventSourceArn"]).contains(":dynamodb:");
         let lacks_other = reason.contains(SKIPPED) || reason.contains("Function not found");
@@ -144,11 +154,14 @@ impl Job<'_> {
     /// Marks a resource as skipped, and removes the remains of its failed creation.
     pub(super) async fn skip(
         &self,
-        provider: Provider,
-        declared: &Declared,
-        resource: &mut Resource,
+        provider: ResourceProvider,
+        declared: &DeclaredResource,
+        resource: &mut StackResource,
     ) -> Result<()> {
-        if let Err(error) = self.delete(provider, resource, Clearance::OF_REMAINS).await {
+        if let Err(error) = self
+            .delete(provider, resource, DeletionApproval::OF_REMAINS)
+            .await
+        {
             let reason = error.reason()?;
             tracing::info!(
                 resource = resource.identity.name,
@@ -163,7 +176,11 @@ impl Job<'_> {
     }
 
     /// Gives the attributes that a resource lacks placeholders, in the forms that Quorate's APIs accept.
-    pub(super) fn add_placeholders(&self, declared: &Declared, resource: &mut Resource) {
+    pub(super) fn add_placeholders(
+        &self,
+        declared: &DeclaredResource,
+        resource: &mut StackResource,
+    ) {
         let mut words = declared.kind.split("::").skip(1);
         let service = words.next().unwrap_or_default().to_lowercase();
         let noun = words.next().unwrap_or_default();
@@ -193,12 +210,12 @@ impl Job<'_> {
         let own = ResourceType::named(&text(&properties["TargetType"]))
             .filter(|own| own.api == "rds")
             .ok_or_else(|| failed("TargetType must be a DB instance or a DB cluster."))?;
-        let target = Resource {
-            identity: Identity {
+        let target = StackResource {
+            identity: ResourceIdentity {
                 name: text(&properties["TargetId"]),
-                ..Identity::default()
+                ..ResourceIdentity::default()
             },
-            ..Resource::default()
+            ..StackResource::default()
         };
         let database = self
             .describe(own, &target)

@@ -5,21 +5,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_control::{Contested, Stored};
-use quorate_wire::frame::Refusal;
+use quorate_control::{MaybeConflict, StoredRecord};
+use quorate_wire::frame::ApiCallError;
 
 use super::timing;
-use crate::alarms::notices::change_state;
+use crate::alarms::notifications::change_state;
 use crate::alarms::record::{Alarm, AlarmState};
-use crate::alarms::rule::Rule;
-use crate::region::WatchRegion;
+use crate::alarms::rule::AlarmRule;
+use crate::region::CloudWatchRegion;
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
 /// The minimum time that an alarm keeps a state set by a user, so that FIS experiments and scaling policies see it.
 const SET_FOR_MS: u64 = 10_000;
 
 /// Evaluates the region's alarms until the future is dropped.
-pub(crate) async fn evaluate(region: Arc<WatchRegion>) {
+pub(crate) async fn evaluate(region: Arc<CloudWatchRegion>) {
     let view = region.catalog.view();
     let mut seen = None;
     let mut alarms = Vec::new();
@@ -54,13 +54,13 @@ pub(crate) async fn evaluate(region: Arc<WatchRegion>) {
 
 /// Evaluates one alarm, and returns the time of its next evaluation.
 async fn evaluate_one(
-    region: &WatchRegion,
-    stored: &Stored<Alarm>,
+    region: &CloudWatchRegion,
+    stored: &StoredRecord<Alarm>,
     now_s: u64,
-) -> Result<u64, Refusal> {
+) -> Result<u64, ApiCallError> {
     let alarm = &stored.record;
     // Skip an unsupported alarm: its StateReason already says why it is not evaluated.
-    let Ok((rule, plan)) = Rule::of(&alarm.settings) else {
+    let Ok((rule, plan)) = AlarmRule::of(&alarm.settings) else {
         return Ok(u64::MAX);
     };
     let step_s = plan.period_s.min(region.history.recorder.minute_s());
@@ -98,16 +98,16 @@ async fn evaluate_one(
 /// Whether a percentile alarm has too few samples to evaluate. No samples at all count as missing data, which has its own
 /// setting.
 async fn has_too_few_samples(
-    region: &WatchRegion,
+    region: &CloudWatchRegion,
     alarm: &Alarm,
     end_s: u64,
-) -> Result<bool, Refusal> {
+) -> Result<bool, ApiCallError> {
     let Some(min) = timing::samples_min(&alarm.settings) else {
         return Ok(false);
     };
     let mut settings = alarm.settings.clone();
     settings["Statistic"] = "SampleCount".into();
-    let (rule, plan) = Rule::of(&settings)?;
+    let (rule, plan) = AlarmRule::of(&settings)?;
     let lines = plan
         .run(
             &region.history,
@@ -124,7 +124,7 @@ async fn has_too_few_samples(
 /// The alarm's new state, with its reason; none if its record stays unchanged. `periods` are newest first.
 fn decide_state(
     alarm: &Alarm,
-    rule: &Rule,
+    rule: &AlarmRule,
     periods: &[Option<f64>],
     now: UnixMillis,
 ) -> Option<(AlarmState, String)> {
@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     /// A test rule that alarms on one period above 10, with the overrides in `changes`.
-    fn rule(changes: &Value) -> Result<Rule, Refusal> {
+    fn rule(changes: &Value) -> Result<AlarmRule, ApiCallError> {
         let mut settings = json!({
             "Namespace": "Shop", "MetricName": "m", "Statistic": "Sum", "Period": 60,
             "ComparisonOperator": "GreaterThanThreshold", "Threshold": 10, "EvaluationPeriods": 1,
@@ -151,7 +151,7 @@ mod tests {
         for (name, value) in changes.as_object().unwrap() {
             settings[name] = value.clone();
         }
-        Ok(Rule::of(&settings)?.0)
+        Ok(AlarmRule::of(&settings)?.0)
     }
 
     fn state(changes: &Value, periods: &[Option<f64>]) -> &'static str {

@@ -1,12 +1,12 @@
 //! The comparison that an alarm makes, and the state that follows from its datapoints. Pure.
 
-use quorate_wire::frame::{Refusal, require};
+use quorate_wire::frame::{ApiCallError, require};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::alarms::record::AlarmState;
-use crate::query::{MetricStat, Plan, Query};
+use crate::query::{MetricDataQuery, MetricStat, QueryPlan};
 
 /// AWS's limit on the time span that an alarm evaluates.
 const LOOK_BACK_S_MAX: u64 = 7 * 86_400;
@@ -14,7 +14,7 @@ const LOOK_BACK_S_MAX: u64 = 7 * 86_400;
 const SPARE_PERIODS: u64 = 2;
 
 #[derive(Debug, Clone, Copy, Deserialize)]
-enum Comparison {
+enum ThresholdComparison {
     #[serde(rename = "GreaterThanOrEqualToThreshold")]
     AtLeast,
     #[serde(rename = "GreaterThanThreshold")]
@@ -27,8 +27,8 @@ enum Comparison {
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct Rule {
-    comparison_operator: Comparison,
+pub(crate) struct AlarmRule {
+    comparison_operator: ThresholdComparison,
     threshold: f64,
     pub(super) evaluation_periods: u16,
     datapoints_to_alarm: Option<u16>,
@@ -36,25 +36,25 @@ pub(crate) struct Rule {
     namespace: Option<String>,
 }
 
-fn read<T: DeserializeOwned>(value: &Value) -> Result<T, Refusal> {
-    T::deserialize(value).map_err(|error| Refusal::Invalid(format!("{error}.")))
+fn read<T: DeserializeOwned>(value: &Value) -> Result<T, ApiCallError> {
+    T::deserialize(value).map_err(|error| ApiCallError::Invalid(format!("{error}.")))
 }
 
-impl Rule {
+impl AlarmRule {
     /// Parses an alarm's settings into its rule and its query plan. The error says why an alarm cannot be evaluated.
-    pub(crate) fn of(settings: &Value) -> Result<(Rule, Plan), Refusal> {
+    pub(crate) fn of(settings: &Value) -> Result<(AlarmRule, QueryPlan), ApiCallError> {
         require(settings["ThresholdMetricId"].is_null(), || {
             "Anomaly detection is not offered.".into()
         })?;
-        let rule: Rule = read(settings)?;
-        let plan = Plan::new(if settings["MetricName"].is_null() {
+        let rule: AlarmRule = read(settings)?;
+        let plan = QueryPlan::new(if settings["MetricName"].is_null() {
             read(&settings["Metrics"])?
         } else {
             let stat = settings["Statistic"]
                 .as_str()
                 .or(settings["ExtendedStatistic"].as_str());
             let (Some(stat), Some(period)) = (stat, read(&settings["Period"])?) else {
-                return Err(Refusal::Invalid(
+                return Err(ApiCallError::Invalid(
                     "It needs a Statistic and a Period.".into(),
                 ));
             };
@@ -64,13 +64,13 @@ impl Rule {
                 stat: stat.into(),
                 unit: read(&settings["Unit"])?,
             };
-            vec![Query {
+            vec![MetricDataQuery {
                 id: "m".into(),
                 metric_stat: Some(stat),
-                ..Query::default()
+                ..MetricDataQuery::default()
             }]
         })?;
-        require(plan.rehearse()? == 1, || {
+        require(plan.dry_run()? == 1, || {
             "Exactly one of its queries must return one time series.".into()
         })?;
         require(
@@ -85,7 +85,7 @@ impl Rule {
         Ok((rule, plan))
     }
 
-    /// The number of periods of data that [`Rule::decide`] needs to evaluate the alarm.
+    /// The number of periods of data that [`AlarmRule::decide`] needs to evaluate the alarm.
     pub(super) fn periods(&self) -> u64 {
         u64::from(self.evaluation_periods) + SPARE_PERIODS
     }
@@ -96,10 +96,10 @@ impl Rule {
 
     fn breaches(&self, value: f64) -> bool {
         match self.comparison_operator {
-            Comparison::AtLeast => value >= self.threshold,
-            Comparison::Above => value > self.threshold,
-            Comparison::Below => value < self.threshold,
-            Comparison::AtMost => value <= self.threshold,
+            ThresholdComparison::AtLeast => value >= self.threshold,
+            ThresholdComparison::Above => value > self.threshold,
+            ThresholdComparison::Below => value < self.threshold,
+            ThresholdComparison::AtMost => value <= self.threshold,
         }
     }
 
@@ -171,7 +171,7 @@ mod tests {
                     "ComparisonOperator": "GreaterThanThreshold", "Threshold": 0, "EvaluationPeriods": 3,
                     "DatapointsToAlarm": needed, "TreatMissingData": missing,
                 });
-                read::<Rule>(&settings).unwrap().decide(&periods).map_or(".", |(state, _)| &state.word()[..1])
+                read::<AlarmRule>(&settings).unwrap().decide(&periods).map_or(".", |(state, _)| &state.word()[..1])
             });
             assert_eq!(states.concat(), expected, "{needed} of {points}");
         }

@@ -1,14 +1,14 @@
 //! The operations on alarms.
 
-use quorate_wire::frame::{Pager, Refusal, by_position, require};
+use quorate_wire::frame::{ApiCallError, Pager, by_position, require};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 
-use crate::alarms::{Alarm, AlarmHistory, AlarmState, Rule, change_state};
-use crate::api::request::Request;
+use crate::alarms::{Alarm, AlarmHistory, AlarmRule, AlarmState, change_state};
+use crate::api::request::CloudWatchRequest;
 use crate::query::MetricShape;
 
 /// The most alarms in a region. Every process of a region holds a copy of the catalog.
@@ -22,16 +22,16 @@ const PAGE_ITEMS_MAX: u64 = 100;
 const UNCHECKED: &str = "Unchecked: Initial alarm creation";
 const ACTIONS: [&str; 3] = ["AlarmActions", "InsufficientDataActions", "OKActions"];
 
-impl Request<'_> {
+impl CloudWatchRequest<'_> {
     /// Creates or updates an alarm. An alarm that exists keeps its state and its tags, as at AWS.
-    pub(super) async fn put(&self) -> Result<Value, Refusal> {
+    pub(super) async fn put(&self) -> Result<Value, ApiCallError> {
         let name = self.input.alarm_name.required()?.clone();
         require((1..=NAME_CHARS_MAX).contains(&name.chars().count()), || {
             format!("An AlarmName has 1 to {NAME_CHARS_MAX} characters.")
         })?;
         let settings = self.settings()?;
         let now = UnixMillis::now();
-        let reason = match Rule::of(&settings) {
+        let reason = match AlarmRule::of(&settings) {
             Ok(_) => UNCHECKED.to_owned(),
             Err(why) => format!(
                 "Unchecked: Quorate does not evaluate this alarm: {why} Only SetAlarmState changes its state."
@@ -68,12 +68,12 @@ impl Request<'_> {
             noted("Create")?.insert(&name, &alarm)
         } else {
             let why = format!("A region has at most {ALARMS_MAX} alarms. Delete one first.");
-            return Err(Refusal::Quota(why));
+            return Err(ApiCallError::Quota(why));
         };
         self.commit(txn).await
     }
 
-    fn settings(&self) -> Result<Value, Refusal> {
+    fn settings(&self) -> Result<Value, ApiCallError> {
         self.input.comparison_operator.required()?;
         self.input
             .evaluation_periods
@@ -122,7 +122,7 @@ impl Request<'_> {
         Ok(settings)
     }
 
-    pub(super) async fn describe(&self) -> Result<Value, Refusal> {
+    pub(super) async fn describe(&self) -> Result<Value, ApiCallError> {
         let names: Vec<String> = self.input.alarm_names.cloned().unwrap_or_default();
 
         let prefix: String = self.input.alarm_name_prefix.cloned().unwrap_or_default();
@@ -139,7 +139,7 @@ impl Request<'_> {
         };
         let state: Option<AlarmState> = self.input.state_value.parse()?;
         let mut all = self.region.catalog.list::<Alarm>().await?;
-        all.retain(|Stored { id, record, .. }| {
+        all.retain(|StoredRecord { id, record, .. }| {
             (names.is_empty() || names.contains(id))
                 && self.wants_metric_alarms()
                 && id.starts_with(&prefix)
@@ -168,7 +168,7 @@ impl Request<'_> {
             && relatives.iter().all(|name| name.non_empty().is_none())
     }
 
-    fn pager(&self) -> Result<Pager, Refusal> {
+    fn pager(&self) -> Result<Pager, ApiCallError> {
         Pager::new(
             self.input
                 .max_records
@@ -178,7 +178,7 @@ impl Request<'_> {
         )
     }
 
-    pub(super) async fn describe_for_metric(&self) -> Result<Value, Refusal> {
+    pub(super) async fn describe_for_metric(&self) -> Result<Value, ApiCallError> {
         let metric = self.metric()?.metric();
         let input = self.input;
         let filters = [
@@ -188,7 +188,7 @@ impl Request<'_> {
             input.unit.entry(),
         ];
         let mut all = self.region.catalog.list::<Alarm>().await?;
-        all.retain(|Stored { record, .. }| {
+        all.retain(|StoredRecord { record, .. }| {
             MetricShape::deserialize(&record.settings).is_ok_and(|own| own.metric() == metric)
                 && filters
                     .iter()
@@ -198,7 +198,7 @@ impl Request<'_> {
         Ok(json!({ "MetricAlarms": Vec::from_iter(all.iter().map(|alarm| self.shape(alarm))) }))
     }
 
-    pub(super) async fn describe_history(&self) -> Result<Value, Refusal> {
+    pub(super) async fn describe_history(&self) -> Result<Value, ApiCallError> {
         let span = self.input.start_date.cloned().unwrap_or(0.0)
             ..=self.input.end_date.cloned().unwrap_or(f64::MAX);
 
@@ -227,7 +227,7 @@ impl Request<'_> {
         Ok(json!({ "AlarmHistoryItems": Vec::from_iter(page), "NextToken": next }))
     }
 
-    pub(super) async fn switch_actions(&self, are_enabled: bool) -> Result<Value, Refusal> {
+    pub(super) async fn switch_actions(&self, are_enabled: bool) -> Result<Value, ApiCallError> {
         let mut txn = Txn::new();
         for stored in self.named().await? {
             let mut alarm = stored.record.clone();
@@ -237,7 +237,7 @@ impl Request<'_> {
         self.commit(txn).await
     }
 
-    fn shape(&self, Stored { id, record, .. }: &Stored<Alarm>) -> Value {
+    fn shape(&self, StoredRecord { id, record, .. }: &StoredRecord<Alarm>) -> Value {
         let date = |at: UnixMillis| json!(at.0 as f64 / 1_000.0);
         let mut shape = record.settings.clone();
         shape["AlarmArn"] = json!(self.region.alarm_arn(id));
@@ -248,7 +248,7 @@ impl Request<'_> {
         shape
     }
 
-    pub(super) async fn set_state(&self) -> Result<Value, Refusal> {
+    pub(super) async fn set_state(&self) -> Result<Value, ApiCallError> {
         let state = self.input.state_value.parse_required()?;
         let reason = self.input.state_reason.required()?;
         require(reason.chars().count() <= REASON_CHARS_MAX, || {
@@ -260,14 +260,14 @@ impl Request<'_> {
     }
 
     /// The alarms that the request names. Names that do not exist are skipped, as at AWS.
-    async fn named(&self) -> Result<Vec<Stored<Alarm>>, Refusal> {
+    async fn named(&self) -> Result<Vec<StoredRecord<Alarm>>, ApiCallError> {
         let names = self.input.alarm_names.required()?;
         let mut all = self.region.catalog.list::<Alarm>().await?;
         all.retain(|stored| names.contains(&stored.id));
         Ok(all)
     }
 
-    pub(super) async fn delete(&self) -> Result<Value, Refusal> {
+    pub(super) async fn delete(&self) -> Result<Value, ApiCallError> {
         let named = self.named().await?;
         let txn = named.iter().fold(Txn::new(), |txn, stored| {
             txn.remove(stored).discard::<AlarmHistory>(&stored.id)
@@ -275,14 +275,14 @@ impl Request<'_> {
         self.commit(txn).await
     }
 
-    pub(super) async fn list_tags(&self) -> Result<Value, Refusal> {
+    pub(super) async fn list_tags(&self) -> Result<Value, ApiCallError> {
         let tags = self.tagged().await?.record.tags;
         let tags = tags.iter().map(|(k, v)| json!({ "Key": k, "Value": v }));
         Ok(json!({ "Tags": tags.collect::<Value>() }))
     }
 
     /// Adds `Tags` and removes `TagKeys`.
-    pub(super) async fn change_tags(&self) -> Result<Value, Refusal> {
+    pub(super) async fn change_tags(&self) -> Result<Value, ApiCallError> {
         let stored = self.tagged().await?;
 
         let mut alarm = stored.record.clone();
@@ -290,20 +290,20 @@ impl Request<'_> {
         self.commit(Txn::new().replace(&stored, &alarm)).await
     }
 
-    async fn tagged(&self) -> Result<Stored<Alarm>, Refusal> {
+    async fn tagged(&self) -> Result<StoredRecord<Alarm>, ApiCallError> {
         let arn = self.input.resource_arn.required()?;
         let name = arn.strip_prefix(&self.region.alarm_arn("")).unwrap_or(arn);
         self.find(name).await
     }
 
-    async fn find(&self, name: &str) -> Result<Stored<Alarm>, Refusal> {
+    async fn find(&self, name: &str) -> Result<StoredRecord<Alarm>, ApiCallError> {
         self.region.catalog.read(name).await?.ok_or_else(|| {
             let region = &self.region.name;
-            Refusal::NotFound(format!("The alarm {name} does not exist in {region}."))
+            ApiCallError::NotFound(format!("The alarm {name} does not exist in {region}."))
         })
     }
 
-    async fn commit(&self, txn: Txn) -> Result<Value, Refusal> {
+    async fn commit(&self, txn: Txn) -> Result<Value, ApiCallError> {
         self.region.catalog.commit(txn).await?;
         Ok(json!({}))
     }

@@ -1,6 +1,7 @@
 //! CloudWatch's operations, in its three protocols.
 
 mod alarms;
+mod forwarding;
 mod model;
 mod permissions;
 mod protocol;
@@ -9,7 +10,6 @@ mod reads;
 mod request;
 mod rule_report;
 mod service;
-mod side;
 
 pub use permissions::complete;
 pub use service::CloudWatchService;

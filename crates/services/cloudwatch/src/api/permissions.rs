@@ -1,33 +1,33 @@
 //! The permissions that each operation needs. Metrics have no ARNs.
 
 use quorate_control::{CatalogError, View};
-use quorate_wire::access::Need;
-use quorate_wire::access::keys;
-use quorate_wire::frame::{Member, Refusal, require};
+use quorate_wire::access::RequiredPermission;
+use quorate_wire::access::condition_keys;
+use quorate_wire::frame::{ApiCallError, Member, require};
 use quorate_wire::model::Operations;
 
 use crate::alarms::Alarm;
 use crate::alarms::alarm_name;
 use crate::api::model::Op;
-use crate::api::request::Request;
+use crate::api::request::CloudWatchRequest;
 
 /// Adds an alarm's tags as condition keys to a required permission on that alarm.
 ///
 /// # Errors
 /// When its record cannot be read.
-pub fn complete(view: &View, need: Need) -> Result<Need, CatalogError> {
+pub fn complete(view: &View, need: RequiredPermission) -> Result<RequiredPermission, CatalogError> {
     let alarm = view.read::<Alarm>(alarm_name(&need.resource).unwrap_or_default())?;
     Ok(need.resource_tags(alarm.into_iter().flat_map(|alarm| alarm.record.tags)))
 }
 
-impl Request<'_> {
-    pub(super) fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
+impl CloudWatchRequest<'_> {
+    pub(super) fn needs(&self, operation: Op) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let action = format!("cloudwatch:{}", operation.name());
         let input = self.input;
         let on = |name: &str| {
             complete(
                 self.region.catalog.view(),
-                Need::new(&action, self.region.alarm_arn(name)),
+                RequiredPermission::new(&action, self.region.alarm_arn(name)),
             )
         };
         let name = input.alarm_name.non_empty().unwrap_or("*");
@@ -35,8 +35,8 @@ impl Request<'_> {
             Op::ListMetrics
             | Op::GetMetricStatistics
             | Op::GetMetricData
-            | Op::DescribeAlarmsForMetric => vec![Need::new(action, "*")],
-            Op::GetInsightRuleReport => vec![Need::new(
+            | Op::DescribeAlarmsForMetric => vec![RequiredPermission::new(action, "*")],
+            Op::GetInsightRuleReport => vec![RequiredPermission::new(
                 action,
                 format!(
                     "arn:aws:cloudwatch:{}:{}:insight-rule/{}",
@@ -45,9 +45,10 @@ impl Request<'_> {
                     input.rule_name.non_empty().unwrap_or("*")
                 ),
             )],
-            Op::PutMetricData => vec![
-                Need::new(action, "*").key(keys::cloudwatch::Namespace, input.namespace.text()),
-            ],
+            Op::PutMetricData => vec![RequiredPermission::new(action, "*").key(
+                condition_keys::cloudwatch::Namespace,
+                input.namespace.text(),
+            )],
             Op::PutMetricAlarm => {
                 let actions = [
                     &input.alarm_actions,
@@ -64,8 +65,11 @@ impl Request<'_> {
                 let is_new = self.region.catalog.view().read::<Alarm>(name)?.is_none();
                 let need = on(name)?
                     .resource_tags(tags.added.iter().filter(|_| is_new))
-                    .key(keys::cloudwatch::AlarmActions, actions)
-                    .key(keys::cloudwatch::AlarmTagsPropagationEnabled, [propagates]);
+                    .key(condition_keys::cloudwatch::AlarmActions, actions)
+                    .key(
+                        condition_keys::cloudwatch::AlarmTagsPropagationEnabled,
+                        [propagates],
+                    );
                 tags.needs(need)
             }
             Op::SetAlarmState | Op::DescribeAlarmHistory => vec![on(name)?],

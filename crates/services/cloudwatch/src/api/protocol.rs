@@ -1,10 +1,10 @@
 //! The Query protocol in terms of JSON. Pure. boto3 speaks JSON to CloudWatch, and Terraform's provider 5 speaks Query.
 
-use quorate_wire::frame::{Refusal, nest};
+use quorate_wire::frame::{ApiCallError, nest};
 use serde_json::{Map, Value, json};
 
 use quorate_base::UnixMillis;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
 /// Fields that are numbers or booleans: a form has only texts.
 #[rustfmt::skip]
@@ -23,11 +23,11 @@ const LISTS: &[&str] = &[
 ];
 
 /// A form as the object that a client of the JSON protocol would have sent.
-pub(super) fn from_form(form: &[u8]) -> Result<Map<String, Value>, Refusal> {
+pub(super) fn from_form(form: &[u8]) -> Result<Map<String, Value>, ApiCallError> {
     let mut parameters = Vec::new();
     for (name, text) in form_urlencoded::parse(form) {
         let value = typed(&name, &text)
-            .ok_or_else(|| Refusal::Invalid(format!("The value of {name} cannot be read.")))?;
+            .ok_or_else(|| ApiCallError::Invalid(format!("The value of {name} cannot be read.")))?;
         parameters.push((name, value));
     }
     nest(parameters)
@@ -55,7 +55,7 @@ fn typed(name: &str, text: &str) -> Option<Value> {
 }
 
 /// The fields of an answer as elements.
-pub(super) fn to_elements(answer: &Value) -> Vec<Element> {
+pub(super) fn to_elements(answer: &Value) -> Vec<XmlElement> {
     let fields = answer.as_object().into_iter().flatten();
     fields
         .filter(|(_, value)| !value.is_null())
@@ -64,27 +64,27 @@ pub(super) fn to_elements(answer: &Value) -> Vec<Element> {
 }
 
 /// Converts a JSON value to an XML element. `field` is the list's name for a list item, and otherwise the element's name.
-fn element(name: &str, field: &str, value: &Value) -> Element {
+fn element(name: &str, field: &str, value: &Value) -> XmlElement {
     let own = name.to_owned();
     match value {
         Value::Object(map) if field == "ExtendedStatistics" => {
-            Element::new(own).with_all(map.iter().map(|(key, value)| {
-                Element::new("entry")
+            XmlElement::new(own).with_all(map.iter().map(|(key, value)| {
+                XmlElement::new("entry")
                     .field("key", key)
                     .field("value", value)
             }))
         }
-        Value::Object(_) => Element::new(own).with_all(to_elements(value)),
+        Value::Object(_) => XmlElement::new(own).with_all(to_elements(value)),
         Value::Array(all) => {
-            Element::new(own).with_all(all.iter().map(|v| element("member", field, v)))
+            XmlElement::new(own).with_all(all.iter().map(|v| element("member", field, v)))
         }
-        Value::String(text) => Element::text(own, text),
+        Value::String(text) => XmlElement::text(own, text),
         Value::Number(seconds) if field.trim_end_matches('s').ends_with("Timestamp") => {
             let ms = (seconds.as_f64().unwrap_or_default() * 1_000.0).round();
             // Older SDKs parse no fraction in the time of a datapoint.
-            Element::text(own, UnixMillis(ms as u64).to_string().replace(".000Z", "Z"))
+            XmlElement::text(own, UnixMillis(ms as u64).to_string().replace(".000Z", "Z"))
         }
-        other => Element::text(own, other),
+        other => XmlElement::text(own, other),
     }
 }
 

@@ -1,16 +1,16 @@
 //! `PutMetricData`.
 
-use quorate_wire::frame::Refusal;
+use quorate_wire::frame::ApiCallError;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
-use quorate_metrics::Summary;
+use quorate_metrics::SampleSummary;
 
-use crate::api::request::Request;
+use crate::api::request::CloudWatchRequest;
+use crate::errors::invalid_combination;
+use crate::errors::invalid_value;
 use crate::query::MetricShape;
-use crate::refusal::invalid_combination;
-use crate::refusal::invalid_value;
 
 /// This and the following constants are AWS's limits on a `PutMetricData` request.
 const DATA_MAX: usize = 1_000;
@@ -31,7 +31,7 @@ const UNITS: &[&str] = &[
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Datum {
+struct MetricDatum {
     #[serde(flatten)]
     metric: MetricShape,
     timestamp: Option<f64>,
@@ -40,14 +40,14 @@ struct Datum {
     values: Vec<f64>,
     #[serde(default)]
     counts: Vec<f64>,
-    statistic_values: Option<Totals>,
+    statistic_values: Option<StatisticSet>,
     unit: Option<String>,
     storage_resolution: Option<u64>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Totals {
+struct StatisticSet {
     sample_count: f64,
     sum: f64,
     minimum: f64,
@@ -56,11 +56,11 @@ struct Totals {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct OfEntity {
-    metric_data: Vec<Datum>,
+struct EntityMetrics {
+    metric_data: Vec<MetricDatum>,
 }
 
-fn check(holds: bool, why: &str) -> Result<(), Refusal> {
+fn check(holds: bool, why: &str) -> Result<(), ApiCallError> {
     holds
         .then_some(())
         .ok_or_else(|| invalid_value(format!("The parameter {why}.")))
@@ -70,18 +70,18 @@ fn is_name(text: &str, bytes_max: usize) -> bool {
     !text.trim().is_empty() && text.len() <= bytes_max && !text.contains(char::is_control)
 }
 
-impl Request<'_> {
-    pub(super) async fn put_data(&self) -> Result<Value, Refusal> {
+impl CloudWatchRequest<'_> {
+    pub(super) async fn put_data(&self) -> Result<Value, ApiCallError> {
         let namespace = self.input.namespace.required()?;
         check(
             is_name(namespace, 255) && !namespace.starts_with("AWS/"),
             "Namespace must have 1 to 255 characters, and not begin with AWS/",
         )?;
-        let mut data: Vec<Datum> = self.input.metric_data.parse()?.unwrap_or_default();
+        let mut data: Vec<MetricDatum> = self.input.metric_data.parse()?.unwrap_or_default();
         data.extend(
             self.input
                 .entity_metric_data
-                .parse::<Vec<OfEntity>>()?
+                .parse::<Vec<EntityMetrics>>()?
                 .into_iter()
                 .flatten()
                 .flat_map(|entity| entity.metric_data),
@@ -115,8 +115,8 @@ impl Request<'_> {
     }
 }
 
-impl Datum {
-    fn check_names(&self) -> Result<(), Refusal> {
+impl MetricDatum {
+    fn check_names(&self) -> Result<(), ApiCallError> {
         let dimensions = self.metric.metric().of.dimensions;
         check(
             is_name(&self.metric.metric_name, 255),
@@ -142,7 +142,7 @@ impl Datum {
         )
     }
 
-    fn period(&self, minute_s: u64) -> Result<u64, Refusal> {
+    fn period(&self, minute_s: u64) -> Result<u64, ApiCallError> {
         let now_s = UnixMillis::now().seconds();
         let at_s = self.timestamp.map_or(now_s, |seconds| seconds as u64);
         check(
@@ -156,10 +156,10 @@ impl Datum {
         Ok(at_s - at_s % self.storage_resolution.unwrap_or(60).min(minute_s))
     }
 
-    fn summary(&self) -> Result<Summary, Refusal> {
-        let mut all = Summary::default();
+    fn summary(&self) -> Result<SampleSummary, ApiCallError> {
+        let mut all = SampleSummary::default();
         match (self.value, &self.values[..], &self.statistic_values) {
-            (Some(value), [], None) => all = Summary::of(value, 1.0),
+            (Some(value), [], None) => all = SampleSummary::of(value, 1.0),
             // CloudWatch's agent sends the totals beside the values.
             (None, values @ [_, ..], _) => {
                 check(values.len() <= VALUES_MAX, "Values has at most 150 members")?;
@@ -176,14 +176,14 @@ impl Datum {
                     .zip(self.counts.iter().chain(std::iter::repeat(&1.0)));
                 counted
                     .filter(|(_, count)| **count > 0.0)
-                    .for_each(|(value, count)| all.add(&Summary::of(*value, *count)));
+                    .for_each(|(value, count)| all.add(&SampleSummary::of(*value, *count)));
             }
             (None, [], Some(totals)) => {
                 check(
                     totals.sample_count > 0.0 && totals.minimum <= totals.maximum,
                     "StatisticValues needs a positive SampleCount, and a Minimum up to the Maximum",
                 )?;
-                all = Summary::of_totals(
+                all = SampleSummary::of_totals(
                     totals.sample_count,
                     totals.sum,
                     totals.minimum,
@@ -228,7 +228,7 @@ mod tests {
         let statistics = ["SampleCount", "Sum", "Average", "Minimum", "Maximum"]
             .map(|name| Statistic::parse(name).unwrap());
         for (datum, expected) in cases {
-            let samples = Datum::deserialize(&datum).unwrap().summary().ok();
+            let samples = MetricDatum::deserialize(&datum).unwrap().summary().ok();
             let found = samples.map(|samples| statistics.map(|it| it.of(&samples).unwrap()));
             assert_eq!(found, expected, "{datum}");
         }
@@ -247,7 +247,7 @@ mod tests {
         ] {
             let datum = json!({"Timestamp": at_s, "StorageResolution": resolution});
             assert_eq!(
-                Datum::deserialize(&datum).unwrap().period(60).ok(),
+                MetricDatum::deserialize(&datum).unwrap().period(60).ok(),
                 expected,
                 "{datum}"
             );

@@ -2,16 +2,18 @@
 
 use std::ops::Range;
 
-use quorate_wire::frame::{Pager, Refusal, by_position, require};
+use quorate_wire::frame::{ApiCallError, Pager, by_position, require};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 
-use crate::api::request::Request;
+use crate::api::request::CloudWatchRequest;
+use crate::errors::invalid_combination;
+use crate::errors::invalid_value;
 use crate::history::KEPT_S;
-use crate::query::{Line, MetricShape, Plan, Query, Statistic, by_period, check_period};
-use crate::refusal::invalid_combination;
-use crate::refusal::invalid_value;
+use crate::query::{
+    MetricDataQuery, MetricShape, QueryPlan, Statistic, TimeSeries, by_period, check_period,
+};
 
 /// AWS's limits on listing and reading metrics.
 const LISTED_MAX: u64 = 500;
@@ -19,8 +21,8 @@ const STATISTICS_MAX: u64 = 1_440;
 const DATAPOINTS_MAX: usize = 100_800;
 const RECENT_S: u64 = 3 * 3_600;
 
-impl Request<'_> {
-    pub(super) async fn list_metrics(&self) -> Result<Value, Refusal> {
+impl CloudWatchRequest<'_> {
+    pub(super) async fn list_metrics(&self) -> Result<Value, ApiCallError> {
         let filter = self.metric()?;
         let is_of_account = self
             .input
@@ -46,7 +48,7 @@ impl Request<'_> {
     }
 
     /// The request's time range. As at AWS, the start is rounded down to a minute, or to a shorter period.
-    fn span_s(&self, period_s: u64) -> Result<Range<u64>, Refusal> {
+    fn span_s(&self, period_s: u64) -> Result<Range<u64>, ApiCallError> {
         let (&start, &end) = (
             self.input.start_time.required()?,
             self.input.end_time.required()?,
@@ -60,7 +62,7 @@ impl Request<'_> {
         Ok(start_s - start_s % period_s.min(60)..end.ceil() as u64)
     }
 
-    pub(super) async fn get_statistics(&self) -> Result<Value, Refusal> {
+    pub(super) async fn get_statistics(&self) -> Result<Value, ApiCallError> {
         self.input.namespace.required()?;
         let label = self.input.metric_name.required()?;
         let metric = self.metric()?.metric();
@@ -113,12 +115,12 @@ impl Request<'_> {
         Ok(json!({ "Label": label, "Datapoints": points }))
     }
 
-    pub(super) async fn get_data(&self) -> Result<Value, Refusal> {
-        let queries: Vec<Query> = self.input.metric_data_queries.parse_required()?;
+    pub(super) async fn get_data(&self) -> Result<Value, ApiCallError> {
+        let queries: Vec<MetricDataQuery> = self.input.metric_data_queries.parse_required()?;
         for stat in queries.iter().flat_map(|query| &query.metric_stat) {
             check_period(stat.period)?;
         }
-        let plan = Plan::new(queries)?;
+        let plan = QueryPlan::new(queries)?;
         let offset = self.offset()?;
         let size = self
             .input
@@ -141,7 +143,7 @@ impl Request<'_> {
 }
 
 /// Paginates by datapoint, counting across all time series.
-fn page(lines: Vec<(&str, Line)>, wanted: Range<usize>, is_ascending: bool) -> Value {
+fn page(lines: Vec<(&str, TimeSeries)>, wanted: Range<usize>, is_ascending: bool) -> Value {
     let mut results = Vec::new();
     let mut counted = 0;
     for (id, line) in lines {

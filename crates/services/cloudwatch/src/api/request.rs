@@ -1,19 +1,19 @@
 //! A parsed CloudWatch API call, with accessors for its request parameters.
 
-use quorate_wire::frame::{Refusal, TagChange};
+use quorate_wire::frame::{ApiCallError, TagChange};
 
 use crate::api::model::Input;
 use crate::query::MetricShape;
-use crate::region::WatchRegion;
+use crate::region::CloudWatchRegion;
 
-pub(super) struct Request<'a> {
-    pub(super) region: &'a WatchRegion,
+pub(super) struct CloudWatchRequest<'a> {
+    pub(super) region: &'a CloudWatchRegion,
     pub(super) input: &'a Input,
 }
 
-impl Request<'_> {
+impl CloudWatchRequest<'_> {
     /// The metric that the request names, or its filter of metrics.
-    pub(super) fn metric(&self) -> Result<MetricShape, Refusal> {
+    pub(super) fn metric(&self) -> Result<MetricShape, ApiCallError> {
         Ok(MetricShape {
             namespace: self.input.namespace.cloned().unwrap_or_default(),
             metric_name: self.input.metric_name.cloned().unwrap_or_default(),
@@ -21,17 +21,17 @@ impl Request<'_> {
         })
     }
 
-    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, Refusal> {
+    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, ApiCallError> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
     /// Parses the request's `NextToken`, which is the number of data points that earlier pages returned.
-    pub(super) fn offset(&self) -> Result<usize, Refusal> {
+    pub(super) fn offset(&self) -> Result<usize, ApiCallError> {
         let token = &self.input.next_token;
         token
             .non_empty()
             .map_or(Ok(0), str::parse::<u32>)
             .map(|offset| offset as usize)
-            .map_err(|_| Refusal::BadToken(token.name))
+            .map_err(|_| ApiCallError::BadToken(token.name))
     }
 }

@@ -2,22 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::frame::{Refusal, require};
+use quorate_wire::frame::{ApiCallError, require};
 use serde_json::{Value, json};
 
-use crate::api::request::Request;
+use crate::api::request::CloudWatchRequest;
 
 const PERIODS_MAX: u64 = 1_500;
 const METRICS: [&str; 2] = ["Sum", "MaxContributorValue"];
 
-impl Request<'_> {
-    pub(super) async fn rule_report(&self) -> Result<Value, Refusal> {
+impl CloudWatchRequest<'_> {
+    pub(super) async fn rule_report(&self) -> Result<Value, ApiCallError> {
         let input = self.input;
         let name = input.rule_name.required_text()?;
         let period_s: u64 = input
             .period
             .within(1..=86_400)?
-            .ok_or(Refusal::Missing("Period"))?;
+            .ok_or(ApiCallError::Missing("Period"))?;
         let limit = input.max_contributor_count.within(1..=100)?.unwrap_or(10);
         let start_s = *input.start_time.required()? as u64 / 60 * 60;
         let end_s = input.end_time.required()?.ceil() as u64;
@@ -34,8 +34,9 @@ impl Request<'_> {
             Some(rules) => rules.contributions(name, start_s..end_s, period_s).await?,
             None => None,
         };
-        let found = found
-            .ok_or_else(|| Refusal::NotFound(format!("The rule {name:.600} does not exist.")))?;
+        let found = found.ok_or_else(|| {
+            ApiCallError::NotFound(format!("The rule {name:.600} does not exist."))
+        })?;
         let mut periods = BTreeMap::<u64, [f64; 2]>::new();
         let mut ranked = Vec::new();
         for (key, values) in &found.values {

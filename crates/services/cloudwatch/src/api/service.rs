@@ -5,23 +5,25 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::StatusCode;
-use quorate_wire::access::Need;
+use quorate_wire::access::RequiredPermission;
 use quorate_wire::error::bad;
-use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
+use quorate_wire::frame::{
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+};
 use serde_json::Map;
 use serde_json::Value;
 
 use quorate_control::retry;
 use quorate_wire::cbor;
 use quorate_wire::protocol::Protocol;
-use quorate_wire::service::{Call, Side};
+use quorate_wire::service::{LocalOrUpstream, VerifiedCall};
 
 use crate::alarms::{deliver, evaluate};
+use crate::api::forwarding::side_of;
 use crate::api::model::{Input, Op};
 use crate::api::protocol::{from_form, to_elements};
-use crate::api::request::Request;
-use crate::api::side::side_of;
-use crate::region::WatchRegion;
+use crate::api::request::CloudWatchRequest;
+use crate::region::CloudWatchRegion;
 
 const NAMESPACE: &str = "http://monitoring.amazonaws.com/doc/2010-08-01/";
 /// The limit on a compressed request's decompressed size.
@@ -29,13 +31,13 @@ const UNPACKED_BYTES_MAX: u64 = 8 << 20;
 
 /// CloudWatch for some regions.
 pub struct CloudWatchService {
-    regions: Vec<Arc<WatchRegion>>,
+    regions: Vec<Arc<CloudWatchRegion>>,
 }
 
 impl CloudWatchService {
     /// Creates the service, and starts the tasks that evaluate each region's alarms, and carry out their actions.
     #[must_use]
-    pub fn start(regions: Vec<Arc<WatchRegion>>) -> CloudWatchService {
+    pub fn start(regions: Vec<Arc<CloudWatchRegion>>) -> CloudWatchService {
         for region in &regions {
             tokio::spawn(evaluate(region.clone()));
             tokio::spawn(deliver(region.clone()));
@@ -43,33 +45,36 @@ impl CloudWatchService {
         CloudWatchService { regions }
     }
 
-    fn region_of(&self, call: &Call) -> Result<&Arc<WatchRegion>, Refusal> {
+    fn region_of(&self, call: &VerifiedCall) -> Result<&Arc<CloudWatchRegion>, ApiCallError> {
         let found = self
             .regions
             .iter()
             .find(|region| region.name == call.region);
         found.ok_or_else(|| {
-            Refusal::Invalid(format!(
+            ApiCallError::Invalid(format!(
                 "This gateway does not serve the region {}.",
                 call.region
             ))
         })
     }
 
-    fn read<'a>(&'a self, parsed: &'a Parsed<'a, Self>) -> Result<Request<'a>, Refusal> {
-        Ok(Request {
+    fn read<'a>(
+        &'a self,
+        parsed: &'a ParsedCall<'a, Self>,
+    ) -> Result<CloudWatchRequest<'a>, ApiCallError> {
+        Ok(CloudWatchRequest {
             region: self.region_of(parsed.call)?,
             input: &parsed.input,
         })
     }
 }
 
-fn protocol_of(call: &Call) -> Protocol {
+fn protocol_of(call: &VerifiedCall) -> Protocol {
     Protocol::of("monitoring", &call.target, &call.headers)
 }
 
 /// The decompressed request body. SDKs compress a large `PutMetricData`.
-fn unpacked(call: &Call) -> Result<Bytes, Refusal> {
+fn unpacked(call: &VerifiedCall) -> Result<Bytes, ApiCallError> {
     if call
         .headers
         .get("content-encoding")
@@ -83,13 +88,13 @@ fn unpacked(call: &Call) -> Result<Bytes, Refusal> {
         .read_to_end(&mut bytes)
     {
         Ok(length) if (length as u64) < UNPACKED_BYTES_MAX => Ok(bytes.into()),
-        _ => Err(Refusal::Invalid(format!(
+        _ => Err(ApiCallError::Invalid(format!(
             "The request is not gzip of less than {UNPACKED_BYTES_MAX} bytes."
         ))),
     }
 }
 
-async fn dispatch(operation: Op, request: &Request<'_>) -> Result<Value, Refusal> {
+async fn dispatch(operation: Op, request: &CloudWatchRequest<'_>) -> Result<Value, ApiCallError> {
     match operation {
         Op::PutMetricAlarm => request.put().await,
         Op::DescribeAlarms => request.describe().await,
@@ -111,30 +116,30 @@ async fn dispatch(operation: Op, request: &Request<'_>) -> Result<Value, Refusal
 
 quorate_wire::into_service!(CloudWatchService);
 
-impl Api for CloudWatchService {
+impl FrameworkApi for CloudWatchService {
     const SIGNING_NAME: &'static str = "monitoring";
-    const FORMAT: Format = Format::Any(NAMESPACE);
-    const CODES: Codes = Codes {
+    const FORMAT: ApiFormat = ApiFormat::Any(NAMESPACE);
+    const CODES: ErrorCodeTable = ErrorCodeTable {
         bad_token: bad("InvalidParameterValue"),
         not_found: (StatusCode::NOT_FOUND, "ResourceNotFound"),
         quota: bad("LimitExceeded"),
         not_offered: bad("InvalidAction"),
-        ..Codes::with_invalid("ValidationError")
+        ..ErrorCodeTable::with_invalid("ValidationError")
     };
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
+    fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
         let body = unpacked(call)?;
         if protocol_of(call) == Protocol::Cbor {
             let name = call.target.rsplit('/').next().unwrap_or_default();
             return Ok((
                 name.to_owned(),
-                cbor::decode(&body).map_err(Refusal::Unreadable)?,
+                cbor::decode(&body).map_err(ApiCallError::Unreadable)?,
             ));
         }
         if call.headers.contains_key("x-amz-target") {
-            return Format::Json.decode(&Call {
+            return ApiFormat::Json.decode(&VerifiedCall {
                 body,
                 ..call.clone()
             });
@@ -148,27 +153,34 @@ impl Api for CloudWatchService {
         Ok((action.to_owned(), members))
     }
 
-    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
-        self.region_of(parsed.call).map_or(Side::There, |region| {
-            side_of(region.catalog.view(), parsed.operation, &parsed.input)
-        })
+    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
+        self.region_of(parsed.call)
+            .map_or(LocalOrUpstream::There, |region| {
+                side_of(region.catalog.view(), parsed.operation, &parsed.input)
+            })
     }
 
-    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+    async fn permissions(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.read(parsed)?.needs(parsed.operation)
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
         let request = self.read(parsed)?;
         let result = retry(|| dispatch(parsed.operation, &request)).await?;
         if protocol_of(parsed.call) != Protocol::Query {
-            return Ok(Output::Json(result));
+            return Ok(OperationOutput::Json(result));
         }
         let mut elements = to_elements(&result);
         // Add a dummy element: clients expect a result element from the tagging operations, and an empty result would be omitted.
         if matches!(parsed.operation, Op::TagResource | Op::UntagResource) {
-            elements.push(quorate_wire::xml::Element::new("Tagged"));
+            elements.push(quorate_wire::xml::XmlElement::new("Tagged"));
         }
-        Ok(Output::Xml(elements))
+        Ok(OperationOutput::Xml(elements))
     }
 }

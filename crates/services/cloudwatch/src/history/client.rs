@@ -5,37 +5,37 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_wire::frame::Refusal;
+use quorate_wire::frame::ApiCallError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
 use quorate_base::UnixMillis;
-use quorate_metrics::{Batch, Metric, Recorder, Summary};
+use quorate_metrics::{Metric, MetricBatch, MetricRecorder, SampleSummary};
 use quorate_region::NodeInfo;
-use quorate_region::transport::Caller;
+use quorate_region::transport::RpcClient;
 
+use crate::errors::invalid_combination;
 use crate::history::replica::{CALL_TIMEOUT, NEWEST, READ, WRITE};
-use crate::refusal::invalid_combination;
 
 /// The metric history of one region.
 pub struct MetricHistory {
     /// The recorder of the services' own samples, which [`MetricHistory::send_samples`] sends to the voters.
-    pub recorder: Recorder,
+    pub recorder: MetricRecorder,
     /// The recorder of users' custom metrics. The lock ensures that each reply from the voters belongs to one caller.
-    users: Mutex<Recorder>,
+    users: Mutex<MetricRecorder>,
     voters: Vec<NodeInfo>,
-    caller: Arc<Caller>,
+    caller: Arc<RpcClient>,
 }
 
 impl MetricHistory {
     /// Creates a client for the metric history that these voters store.
     #[must_use]
     pub fn new(
-        recorder: Recorder,
+        recorder: MetricRecorder,
         voters: Vec<NodeInfo>,
-        caller: Arc<Caller>,
+        caller: Arc<RpcClient>,
     ) -> Arc<MetricHistory> {
         Arc::new(MetricHistory {
             recorder,
@@ -65,7 +65,7 @@ impl MetricHistory {
     }
 
     /// Sends a recorder's samples to the voters, and returns the metrics that they refused.
-    async fn send(&self, recorder: &Recorder) -> Result<BTreeSet<Metric>, Refusal> {
+    async fn send(&self, recorder: &MetricRecorder) -> Result<BTreeSet<Metric>, ApiCallError> {
         let batch = Arc::new(recorder.unstored());
         if batch.0.is_empty() {
             return Ok(BTreeSet::new());
@@ -78,8 +78,8 @@ impl MetricHistory {
     /// Stores a user's samples, each with its unit and the start of its period.
     pub(crate) async fn put(
         &self,
-        samples: Vec<(Metric, &'static str, u64, Summary)>,
-    ) -> Result<(), Refusal> {
+        samples: Vec<(Metric, &'static str, u64, SampleSummary)>,
+    ) -> Result<(), ApiCallError> {
         let mut held = self.users.lock().await;
         // Take the shared recorder, and put it back only on success. After a failure the API's client resends its samples, so the
         // recorder must not resend them too.
@@ -88,7 +88,7 @@ impl MetricHistory {
             recorder.add(metric, unit, at_s, &summary);
         }
         if let Some(metric) = self.send(&recorder).await?.first() {
-            return Err(Refusal::Quota(format!(
+            return Err(ApiCallError::Quota(format!(
                 "The metric {} was not stored: the region has too many metrics, or too many points in that hour.",
                 metric.name
             )));
@@ -101,10 +101,10 @@ impl MetricHistory {
         &self,
         metrics: BTreeSet<Metric>,
         span_s: Range<u64>,
-    ) -> Result<Batch, Refusal> {
-        let mut all = Batch::default();
+    ) -> Result<MetricBatch, ApiCallError> {
+        let mut all = MetricBatch::default();
         for answer in self
-            .ask::<_, Option<Batch>>(READ, Arc::new((metrics, span_s)))
+            .ask::<_, Option<MetricBatch>>(READ, Arc::new((metrics, span_s)))
             .await?
         {
             all.merge(answer.ok_or_else(|| {
@@ -120,8 +120,8 @@ impl MetricHistory {
     ///
     /// # Errors
     /// When most voters do not answer.
-    pub async fn newest(&self, prefix: &str, since_s: u64) -> Result<Batch, Refusal> {
-        let mut all = Batch::default();
+    pub async fn newest(&self, prefix: &str, since_s: u64) -> Result<MetricBatch, ApiCallError> {
+        let mut all = MetricBatch::default();
         self.ask(NEWEST, Arc::new((prefix.to_owned(), since_s)))
             .await?
             .into_iter()
@@ -133,7 +133,11 @@ impl MetricHistory {
     }
 
     /// Sends an RPC to all voters, and returns once a majority has replied. The remaining calls continue.
-    async fn ask<Q, A>(&self, method: &'static str, question: Arc<Q>) -> Result<Vec<A>, Refusal>
+    async fn ask<Q, A>(
+        &self,
+        method: &'static str,
+        question: Arc<Q>,
+    ) -> Result<Vec<A>, ApiCallError>
     where
         Q: Serialize + Send + Sync + 'static,
         A: DeserializeOwned + Send + 'static,
@@ -161,7 +165,7 @@ impl MetricHistory {
                 return Ok(answers);
             }
         }
-        Err(Refusal::Unavailable(format!(
+        Err(ApiCallError::Unavailable(format!(
             "The history of metrics is unavailable: {why}"
         )))
     }

@@ -1,7 +1,7 @@
 //! Fifteen days of metrics, in a copy on each voter.
 
 mod client;
-mod hour;
+mod hour_file;
 mod replica;
 mod store;
 

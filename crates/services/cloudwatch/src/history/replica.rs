@@ -13,9 +13,9 @@ use serde::de::DeserializeOwned;
 use quorate_base::UnixMillis;
 use quorate_metrics::Metric;
 use quorate_region::NodeInfo;
-use quorate_region::transport::{Caller, Router};
+use quorate_region::transport::{RpcClient, RpcRouter};
 
-use crate::history::store::Store;
+use crate::history::store::MetricStore;
 
 pub(super) const WRITE: &str = "metrics.write";
 pub(super) const READ: &str = "metrics.read";
@@ -27,13 +27,13 @@ const COMPARE_EVERY_MINUTES: u64 = 10;
 
 /// One voter's replica of the metric history. Cheap to clone.
 #[derive(Clone)]
-pub struct MetricReplica(Arc<Store>);
+pub struct MetricReplica(Arc<MetricStore>);
 
 impl MetricReplica {
     /// Creates a voter's replica of the metric history in `folder`, and registers its RPC handlers.
-    pub fn new(folder: PathBuf, router: &mut Router) -> MetricReplica {
-        let replica = MetricReplica(Arc::new(Store::new(folder)));
-        replica.answer(router, WRITE, Store::write);
+    pub fn new(folder: PathBuf, router: &mut RpcRouter) -> MetricReplica {
+        let replica = MetricReplica(Arc::new(MetricStore::new(folder)));
+        replica.answer(router, WRITE, MetricStore::write);
         replica.answer(
             router,
             READ,
@@ -45,15 +45,15 @@ impl MetricReplica {
             store.newest(&prefix, since_s)
         });
         replica.answer(router, DIGESTS, |store, ()| store.digests());
-        replica.answer(router, HOUR, Store::hour);
+        replica.answer(router, HOUR, MetricStore::hour);
         replica
     }
 
     fn answer<Q, A>(
         &self,
-        router: &mut Router,
+        router: &mut RpcRouter,
         method: &'static str,
-        work: fn(&Store, Q) -> io::Result<A>,
+        work: fn(&MetricStore, Q) -> io::Result<A>,
     ) where
         Q: DeserializeOwned + Send + 'static,
         A: Serialize + Send + 'static,
@@ -72,7 +72,7 @@ impl MetricReplica {
 
     async fn on_disk<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Store) -> io::Result<T> + Send + 'static,
+        work: impl FnOnce(&MetricStore) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let store = self.0.clone();
         tokio::task::spawn_blocking(move || work(&store)).await?
@@ -80,7 +80,7 @@ impl MetricReplica {
 
     /// Periodically removes expired data points from this replica of the metric history, and fetches missing ones from `peers`.
     /// Runs until the future is dropped.
-    pub async fn run(self, peers: Vec<NodeInfo>, caller: Arc<Caller>, minute_s: u64) {
+    pub async fn run(self, peers: Vec<NodeInfo>, caller: Arc<RpcClient>, minute_s: u64) {
         loop {
             match self
                 .on_disk(|store| store.tidy(UnixMillis::now().seconds()))
@@ -99,12 +99,12 @@ impl MetricReplica {
         }
     }
 
-    async fn fetch(&self, peer: &NodeInfo, caller: &Caller, first_hour: u64) -> io::Result<()> {
+    async fn fetch(&self, peer: &NodeInfo, caller: &RpcClient, first_hour: u64) -> io::Result<()> {
         let theirs: BTreeMap<u64, u32> = caller
             .call(&peer.id, peer.address, DIGESTS, &(), CALL_TIMEOUT)
             .await
             .map_err(io::Error::other)?;
-        let own = self.on_disk(Store::digests).await?;
+        let own = self.on_disk(MetricStore::digests).await?;
         for (&hour, digest) in theirs.range(first_hour..).rev() {
             if own.get(&hour) != Some(digest) {
                 let batch = caller

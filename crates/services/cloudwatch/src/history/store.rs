@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard};
 use std::{fs, io};
 
-use quorate_metrics::{Batch, Metric, Series};
+use quorate_metrics::{Metric, MetricBatch, Series};
 
-use crate::history::hour::{HourFile, NEWEST, bucket_of};
+use crate::history::hour_file::{HourFile, NEWEST, bucket_of};
 
 pub(super) const HOUR_S: u64 = 3_600;
 pub(crate) const KEPT_S: u64 = 15 * 24 * HOUR_S;
@@ -23,13 +23,13 @@ const POINTS_MAX: usize = 500_000;
 /// A later format gets another file extension, so that this release leaves its files alone.
 const ENDING: &str = ".v1";
 
-pub(super) struct Store {
+pub(super) struct MetricStore {
     folder: PathBuf,
     /// The newest data points of each time series, loaded at first use. Any change of a metrics file must hold this lock.
-    newest: Mutex<Option<Batch>>,
+    newest: Mutex<Option<MetricBatch>>,
 }
 
-fn note_newest(newest: &mut Batch, batch: &Batch) {
+fn note_newest(newest: &mut MetricBatch, batch: &MetricBatch) {
     for (metric, series) in &batch.0 {
         let own = newest.0.entry(metric.clone()).or_default();
         own.merge(series.newest());
@@ -37,10 +37,10 @@ fn note_newest(newest: &mut Batch, batch: &Batch) {
     }
 }
 
-impl Store {
+impl MetricStore {
     /// Creates the store without any I/O, so that a node starts without waiting for its metrics.
-    pub(super) fn new(folder: PathBuf) -> Store {
-        Store {
+    pub(super) fn new(folder: PathBuf) -> MetricStore {
+        MetricStore {
             folder,
             newest: Mutex::default(),
         }
@@ -64,14 +64,17 @@ impl Store {
         Ok(hours)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Batch>> {
+    fn lock(&self) -> MutexGuard<'_, Option<MetricBatch>> {
         self.newest.lock().expect("no holder of the lock panics")
     }
 
-    fn with_newest<T>(&self, work: impl FnOnce(&mut Batch) -> io::Result<T>) -> io::Result<T> {
+    fn with_newest<T>(
+        &self,
+        work: impl FnOnce(&mut MetricBatch) -> io::Result<T>,
+    ) -> io::Result<T> {
         let mut held = self.lock();
         if held.is_none() {
-            let mut newest = Batch::default();
+            let mut newest = MetricBatch::default();
             for hour in self.hours()? {
                 note_newest(
                     &mut newest,
@@ -86,8 +89,8 @@ impl Store {
     }
 
     /// Stores a batch of metric data points. Returns the custom metrics that were refused for lack of space.
-    pub(super) fn write(&self, batch: Batch) -> io::Result<BTreeSet<Metric>> {
-        let mut hours: BTreeMap<u64, Batch> = BTreeMap::new();
+    pub(super) fn write(&self, batch: MetricBatch) -> io::Result<BTreeSet<Metric>> {
+        let mut hours: BTreeMap<u64, MetricBatch> = BTreeMap::new();
         for (metric, series) in batch.0 {
             for (slot, summary) in series.points {
                 hours
@@ -119,9 +122,9 @@ impl Store {
         &self,
         metrics: &BTreeSet<Metric>,
         span_s: &Range<u64>,
-    ) -> io::Result<Option<Batch>> {
+    ) -> io::Result<Option<MetricBatch>> {
         let buckets: BTreeSet<u8> = metrics.iter().map(bucket_of).collect();
-        let mut all = Batch::default();
+        let mut all = MetricBatch::default();
         let mut points = 0;
         let wanted = span_s.start / HOUR_S..=span_s.end / HOUR_S;
         for hour in self
@@ -133,7 +136,7 @@ impl Store {
                 HourFile::open(self.path(hour))?.read(|kind| buckets.contains(&kind))?;
             if is_damaged {
                 // Rewrite the damaged hour. Its digest then differs from the other zones', which triggers a repair.
-                self.merge_hour(hour, Batch::default())?;
+                self.merge_hour(hour, MetricBatch::default())?;
             }
             for (metric, mut series) in batch
                 .0
@@ -152,12 +155,12 @@ impl Store {
     }
 
     /// The newest data points of each time series whose namespace begins with `prefix`, and that has data from `since_s` on.
-    pub(super) fn newest(&self, prefix: &str, since_s: u64) -> io::Result<Batch> {
+    pub(super) fn newest(&self, prefix: &str, since_s: u64) -> io::Result<MetricBatch> {
         self.with_newest(|newest| {
             let found = newest.0.iter().filter(|(metric, series)| {
                 metric.of.namespace.starts_with(prefix) && series.newest_s() >= since_s
             });
-            Ok(Batch(
+            Ok(MetricBatch(
                 found
                     .map(|(metric, series)| (metric.clone(), series.clone()))
                     .collect(),
@@ -172,11 +175,11 @@ impl Store {
             .collect()
     }
 
-    pub(super) fn hour(&self, hour: u64) -> io::Result<Batch> {
+    pub(super) fn hour(&self, hour: u64) -> io::Result<MetricBatch> {
         Ok(HourFile::open(self.path(hour))?.read(|_| true)?.0)
     }
 
-    pub(super) fn merge_hour(&self, hour: u64, batch: Batch) -> io::Result<()> {
+    pub(super) fn merge_hour(&self, hour: u64, batch: MetricBatch) -> io::Result<()> {
         self.with_newest(|newest| {
             note_newest(newest, &batch);
             HourFile::open_or_create(self.path(hour))?.compact(batch)
@@ -200,7 +203,7 @@ impl Store {
                     first = hour;
                 }
                 if hour < now_s / HOUR_S && file.appended() > 0 {
-                    file.compact(Batch::default())?;
+                    file.compact(MetricBatch::default())?;
                 }
             }
             newest
@@ -213,25 +216,29 @@ impl Store {
 
 #[cfg(test)]
 mod tests {
-    use quorate_metrics::{Slot, Subject, Summary};
+    use quorate_metrics::{DataPointKey, MetricSubject, SampleSummary};
 
     use super::*;
 
     fn metric(name: impl ToString) -> Metric {
-        Subject::new("Shop").metric(&name.to_string())
+        MetricSubject::new("Shop").metric(&name.to_string())
     }
 
-    fn point(name: impl ToString, at_s: u64) -> Batch {
-        Batch(
+    fn point(name: impl ToString, at_s: u64) -> MetricBatch {
+        MetricBatch(
             [(
                 metric(name),
-                Series::of("Count", Slot { at_s, writer: 1 }, Summary::of(1.0, 1.0)),
+                Series::of(
+                    "Count",
+                    DataPointKey { at_s, writer: 1 },
+                    SampleSummary::of(1.0, 1.0),
+                ),
             )]
             .into(),
         )
     }
 
-    fn times(store: &Store) -> Vec<u64> {
+    fn times(store: &MetricStore) -> Vec<u64> {
         let found = store
             .read(&[metric("m")].into(), &(0..u64::MAX))
             .unwrap()
@@ -247,7 +254,7 @@ mod tests {
     #[test]
     fn copies_get_equal_and_points_last_fifteen_days() {
         let folder = tempfile::tempdir().unwrap();
-        let [a, b] = ["a", "b"].map(|name| Store::new(folder.path().join(name)));
+        let [a, b] = ["a", "b"].map(|name| MetricStore::new(folder.path().join(name)));
         for at_s in 0..200 {
             [&a, &b][at_s as usize % 2].write(point("m", at_s)).unwrap();
         }
@@ -255,7 +262,7 @@ mod tests {
         a.merge_hour(0, b.hour(0).unwrap()).unwrap();
         b.merge_hour(0, a.hour(0).unwrap()).unwrap();
         assert_eq!(a.digests().unwrap(), b.digests().unwrap());
-        let reopened = Store::new(a.folder);
+        let reopened = MetricStore::new(a.folder);
         reopened.tidy(KEPT_S + 199).unwrap();
         assert_eq!(times(&reopened), Vec::from_iter(0..200));
         assert_eq!(reopened.newest("", 0).unwrap(), point("m", 199));
@@ -266,7 +273,7 @@ mod tests {
     #[test]
     fn a_torn_or_damaged_file_gives_no_wrong_point_and_takes_new_ones() {
         let folder = tempfile::tempdir().unwrap();
-        let store = Store::new(folder.path().into());
+        let store = MetricStore::new(folder.path().into());
         store.write(point("m", 1)).unwrap();
         let first = fs::read(store.path(0)).unwrap().len();
         store.write(point("m", 2)).unwrap();
@@ -285,8 +292,8 @@ mod tests {
     #[test]
     fn a_full_history_refuses_only_new_metrics() {
         let folder = tempfile::tempdir().unwrap();
-        let store = Store::new(folder.path().into());
-        let mut many = Batch::default();
+        let store = MetricStore::new(folder.path().into());
+        let mut many = MetricBatch::default();
         (0..SERIES_MAX).for_each(|name| many.merge(point(name, 1)));
         assert!(store.write(many).unwrap().is_empty());
         assert!(store.write(point(7, 2)).unwrap().is_empty());
@@ -303,9 +310,9 @@ mod tests {
             include_bytes!("../../fixtures/hour-1"),
         )
         .unwrap();
-        let store = Store::new(folder.path().into());
+        let store = MetricStore::new(folder.path().into());
         assert_eq!(store.newest("Shop", 0).unwrap(), point("m", 7_320));
-        let latency = Subject::new("AWS/RDS")
+        let latency = MetricSubject::new("AWS/RDS")
             .with("Role", "READER")
             .metric("ReadLatency");
         assert_eq!(store.newest("AWS/", 0).unwrap().0[&latency].unit, "Seconds");

@@ -15,27 +15,27 @@ const OPERATORS: [&[&str]; 6] = [
 ];
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Expression {
+pub(super) enum MathExpression {
     Number(f64),
     /// A string, or a keyword such as `REPEAT`.
     Text(String),
     /// A reference, by id, to the result of another metric query.
     Id(String),
-    List(Vec<Expression>),
-    Call(String, Vec<Expression>),
+    List(Vec<MathExpression>),
+    Call(String, Vec<MathExpression>),
     /// Operators of equal precedence, applied from left to right. The list is flat, so that a long sum causes no deep recursion.
-    Chain(Box<Expression>, Vec<(&'static str, Expression)>),
+    Chain(Box<MathExpression>, Vec<(&'static str, MathExpression)>),
 }
 
-impl Expression {
-    pub(super) fn parse(text: &str) -> Result<Expression, String> {
+impl MathExpression {
+    pub(super) fn parse(text: &str) -> Result<MathExpression, String> {
         if text.chars().count() > CHARS_MAX {
             return Err(format!("it has more than {CHARS_MAX} characters"));
         }
         if text.trim_start().starts_with("SELECT ") {
             return Err("Metrics Insights is not offered, so use SEARCH".into());
         }
-        let mut parser = Parser {
+        let mut parser = ExpressionParser {
             rest: text,
             depth: 0,
         };
@@ -48,10 +48,10 @@ impl Expression {
     }
 
     /// This expression and all within it.
-    pub(super) fn parts(&self) -> Vec<&Expression> {
-        let inner: Vec<&Expression> = match self {
-            Expression::List(items) | Expression::Call(_, items) => items.iter().collect(),
-            Expression::Chain(first, rest) => rest
+    pub(super) fn parts(&self) -> Vec<&MathExpression> {
+        let inner: Vec<&MathExpression> = match self {
+            MathExpression::List(items) | MathExpression::Call(_, items) => items.iter().collect(),
+            MathExpression::Chain(first, rest) => rest
                 .iter()
                 .map(|(_, operand)| operand)
                 .chain([&**first])
@@ -60,18 +60,18 @@ impl Expression {
         };
         inner
             .into_iter()
-            .flat_map(Expression::parts)
+            .flat_map(MathExpression::parts)
             .chain([self])
             .collect()
     }
 }
 
-struct Parser<'a> {
+struct ExpressionParser<'a> {
     rest: &'a str,
     depth: usize,
 }
 
-impl Parser<'_> {
+impl ExpressionParser<'_> {
     fn unexpected(&self) -> String {
         format!("invalid syntax at '{:.20}'", self.rest.trim())
     }
@@ -84,7 +84,7 @@ impl Parser<'_> {
             .is_some()
     }
 
-    fn chain(&mut self, level: usize) -> Result<Expression, String> {
+    fn chain(&mut self, level: usize) -> Result<MathExpression, String> {
         let Some(operators) = OPERATORS.get(level) else {
             self.depth += 1;
             if self.depth > DEPTH_MAX {
@@ -100,14 +100,14 @@ impl Parser<'_> {
         Ok(if rest.is_empty() {
             first
         } else {
-            Expression::Chain(first.into(), rest)
+            MathExpression::Chain(first.into(), rest)
         })
     }
 
-    fn operand(&mut self) -> Result<Expression, String> {
+    fn operand(&mut self) -> Result<MathExpression, String> {
         if self.eat("-") {
-            return Ok(Expression::Chain(
-                Expression::Number(0.0).into(),
+            return Ok(MathExpression::Chain(
+                MathExpression::Number(0.0).into(),
                 vec![("-", self.chain(OPERATORS.len() - 1)?)],
             ));
         }
@@ -120,12 +120,12 @@ impl Parser<'_> {
             };
         }
         if self.eat("[") {
-            return self.items("]").map(Expression::List);
+            return self.items("]").map(MathExpression::List);
         }
         if let Some(quote) = ["'", "\""].into_iter().find(|quote| self.eat(quote)) {
             let (text, rest) = self.rest.split_once(quote).ok_or("a string does not end")?;
             self.rest = rest;
-            return Ok(Expression::Text(text.into()));
+            return Ok(MathExpression::Text(text.into()));
         }
         let end = self
             .rest
@@ -134,14 +134,19 @@ impl Parser<'_> {
         let unexpected = self.unexpected();
         self.rest = rest;
         match word.chars().next() {
-            Some('a'..='z') => Ok(Expression::Id(word.into())),
-            Some('A'..='Z') if self.eat("(") => Ok(Expression::Call(word.into(), self.items(")")?)),
-            Some('A'..='Z') => Ok(Expression::Text(word.into())),
-            _ => word.parse().map(Expression::Number).map_err(|_| unexpected),
+            Some('a'..='z') => Ok(MathExpression::Id(word.into())),
+            Some('A'..='Z') if self.eat("(") => {
+                Ok(MathExpression::Call(word.into(), self.items(")")?))
+            }
+            Some('A'..='Z') => Ok(MathExpression::Text(word.into())),
+            _ => word
+                .parse()
+                .map(MathExpression::Number)
+                .map_err(|_| unexpected),
         }
     }
 
-    fn items(&mut self, end: &str) -> Result<Vec<Expression>, String> {
+    fn items(&mut self, end: &str) -> Result<Vec<MathExpression>, String> {
         let mut items = Vec::new();
         while !self.eat(end) {
             if !items.is_empty() && !self.eat(",") {

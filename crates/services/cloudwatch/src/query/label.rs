@@ -1,9 +1,9 @@
 //! Computes the labels of the time series that a CloudWatch metric query returns. Pure.
 
-use crate::query::math::{self, Line};
+use crate::query::math::{self, TimeSeries};
 
 /// Fills a dynamic label in, in one pass: a value that looks like a placeholder stays as it is.
-pub(super) fn labelled(mut line: Line, template: Option<&str>) -> Line {
+pub(super) fn labelled(mut line: TimeSeries, template: Option<&str>) -> TimeSeries {
     let Some(template) = template else {
         return line;
     };

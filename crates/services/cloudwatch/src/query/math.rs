@@ -9,9 +9,8 @@ use quorate_metrics::Metric;
 
 use crate::query::statistic::Statistic;
 
-/// A time series.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct Line {
+pub(crate) struct TimeSeries {
     pub(crate) label: String,
     /// The metric and statistic from which this time series was read, for building its label.
     pub(super) metric: Option<(Metric, Statistic)>,
@@ -20,17 +19,17 @@ pub(crate) struct Line {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Value {
+pub(super) enum MathValue {
     Number(f64),
     Text(String),
-    Line(Line),
-    Lines(Vec<Line>),
+    Line(TimeSeries),
+    Lines(Vec<TimeSeries>),
 }
 
-impl Line {
-    fn with(&self, points: impl Iterator<Item = (u64, f64)>) -> Line {
+impl TimeSeries {
+    fn with(&self, points: impl Iterator<Item = (u64, f64)>) -> TimeSeries {
         let points = points.filter(|(_, value)| value.is_finite()).collect();
-        Line {
+        TimeSeries {
             label: self.label.clone(),
             metric: self.metric.clone(),
             period_s: self.period_s,
@@ -38,7 +37,7 @@ impl Line {
         }
     }
 
-    fn map(&self, mut change: impl FnMut(u64, f64) -> f64) -> Line {
+    fn map(&self, mut change: impl FnMut(u64, f64) -> f64) -> TimeSeries {
         self.with(
             self.points
                 .iter()
@@ -47,16 +46,16 @@ impl Line {
     }
 
     /// Maps each point through `change`, which gets the differences in value and in time from the previous point.
-    fn steps(&self, change: fn(f64, f64) -> f64) -> Line {
+    fn steps(&self, change: fn(f64, f64) -> f64) -> TimeSeries {
         let pairs = self.points.iter().zip(self.points.iter().skip(1));
         self.with(pairs.map(|((since, before), (at, value))| {
             (*at, change(value - before, (at - since) as f64))
         }))
     }
 
-    fn fill(&self, span_s: &Range<u64>, filler: &Value) -> Line {
+    fn fill(&self, span_s: &Range<u64>, filler: &MathValue) -> TimeSeries {
         let gap = |at: u64| {
-            let Value::Text(way) = filler else {
+            let MathValue::Text(way) = filler else {
                 return filler.at(at);
             };
             let (since, before) = self.points.range(..at).next_back()?;
@@ -73,55 +72,55 @@ impl Line {
     }
 }
 
-impl Value {
-    pub(super) fn lines(&self) -> &[Line] {
+impl MathValue {
+    pub(super) fn lines(&self) -> &[TimeSeries] {
         match self {
-            Value::Line(line) => std::slice::from_ref(line),
-            Value::Lines(lines) => lines,
+            MathValue::Line(line) => std::slice::from_ref(line),
+            MathValue::Lines(lines) => lines,
             _ => &[],
         }
     }
 
     fn at(&self, at: u64) -> Option<f64> {
         match self {
-            Value::Number(number) => Some(*number),
-            Value::Line(line) => line.points.get(&at).copied(),
+            MathValue::Number(number) => Some(*number),
+            MathValue::Line(line) => line.points.get(&at).copied(),
             _ => None,
         }
     }
 
-    fn each(&self, change: impl Fn(&Line) -> Line) -> Option<Value> {
+    fn each(&self, change: impl Fn(&TimeSeries) -> TimeSeries) -> Option<MathValue> {
         match self {
-            Value::Line(line) => Some(Value::Line(change(line))),
-            Value::Lines(lines) => Some(Value::Lines(lines.iter().map(change).collect())),
+            MathValue::Line(line) => Some(MathValue::Line(change(line))),
+            MathValue::Lines(lines) => Some(MathValue::Lines(lines.iter().map(change).collect())),
             _ => None,
         }
     }
 
-    fn map(&self, change: fn(f64) -> f64) -> Option<Value> {
+    fn map(&self, change: fn(f64) -> f64) -> Option<MathValue> {
         match self {
-            Value::Number(number) => Some(Value::Number(change(*number))),
+            MathValue::Number(number) => Some(MathValue::Number(change(*number))),
             _ => self.each(|line| line.map(|_, value| change(value))),
         }
     }
 
     /// Reduces one time series to a scalar, or several to one series.
-    fn reduce(&self, period_s: u64, reduce: fn(&[f64]) -> f64) -> Option<Value> {
+    fn reduce(&self, period_s: u64, reduce: fn(&[f64]) -> f64) -> Option<MathValue> {
         match self {
-            Value::Line(line) => Some(Value::Number(reduce(&Vec::from_iter(
+            MathValue::Line(line) => Some(MathValue::Number(reduce(&Vec::from_iter(
                 line.points.values().copied(),
             )))),
-            Value::Lines(lines) => {
+            MathValue::Lines(lines) => {
                 let mut columns: BTreeMap<u64, Vec<f64>> = BTreeMap::new();
                 lines
                     .iter()
                     .flat_map(|line| &line.points)
                     .for_each(|(at, value)| columns.entry(*at).or_default().push(*value));
-                let blank = Line {
+                let blank = TimeSeries {
                     period_s: lines.first().map_or(period_s, |line| line.period_s),
-                    ..Line::default()
+                    ..TimeSeries::default()
                 };
-                Some(Value::Line(blank.with(
+                Some(MathValue::Line(blank.with(
                     columns.iter().map(|(at, values)| (*at, reduce(values))),
                 )))
             }
@@ -149,15 +148,15 @@ fn calculate(operator: &str, a: f64, b: f64) -> f64 {
 }
 
 /// Applies a binary operator. None if the operand types are incompatible.
-pub(super) fn operate(operator: &str, left: &Value, right: &Value) -> Option<Value> {
+pub(super) fn operate(operator: &str, left: &MathValue, right: &MathValue) -> Option<MathValue> {
     let (many, one, is_swapped) = match (left, right) {
-        (Value::Number(a), Value::Number(b)) => {
-            return Some(Value::Number(calculate(operator, *a, *b)));
+        (MathValue::Number(a), MathValue::Number(b)) => {
+            return Some(MathValue::Number(calculate(operator, *a, *b)));
         }
-        (Value::Line(_) | Value::Lines(_), Value::Number(_) | Value::Line(_)) => {
+        (MathValue::Line(_) | MathValue::Lines(_), MathValue::Number(_) | MathValue::Line(_)) => {
             (left, right, false)
         }
-        (Value::Number(_) | Value::Line(_), _) => (right, left, true),
+        (MathValue::Number(_) | MathValue::Line(_), _) => (right, left, true),
         _ => return None,
     };
     many.each(|line| {
@@ -195,22 +194,27 @@ fn deviation(values: &[f64]) -> f64 {
 }
 
 /// Evaluates a function that reduces a time series to a scalar.
-pub(super) fn figure(function: &str, line: &Line) -> Option<f64> {
+pub(super) fn figure(function: &str, line: &TimeSeries) -> Option<f64> {
     match call(
         function,
-        &[Value::Line(line.clone())],
+        &[MathValue::Line(line.clone())],
         &(0..0),
         line.period_s,
     )? {
-        Value::Number(number) if number.is_finite() => Some(number),
+        MathValue::Number(number) if number.is_finite() => Some(number),
         _ => None,
     }
 }
 
 /// Evaluates a function that selects among time series.
-fn pick(name: &str, mut lines: Vec<Line>, arguments: &[Value], period_s: u64) -> Option<Value> {
+fn pick(
+    name: &str,
+    mut lines: Vec<TimeSeries>,
+    arguments: &[MathValue],
+    period_s: u64,
+) -> Option<MathValue> {
     let count = lines.len();
-    let place = |value: &Value| {
+    let place = |value: &MathValue| {
         value.at(0).map(|at| {
             if at < 0.0 {
                 count.saturating_sub(-at as usize)
@@ -220,7 +224,7 @@ fn pick(name: &str, mut lines: Vec<Line>, arguments: &[Value], period_s: u64) ->
         })
     };
     let (start, end) = match (name, arguments) {
-        ("SORT", [Value::Text(by), Value::Text(order), end @ ..])
+        ("SORT", [MathValue::Text(by), MathValue::Text(order), end @ ..])
             if ["AVG", "MIN", "MAX", "SUM"].contains(&by.as_str()) =>
         {
             let sign = if order == "DESC" { -1.0 } else { 1.0 };
@@ -240,14 +244,14 @@ fn pick(name: &str, mut lines: Vec<Line>, arguments: &[Value], period_s: u64) ->
             } else {
                 lines.into_iter().next()
             };
-            return Some(Value::Line(line.unwrap_or(Line {
+            return Some(MathValue::Line(line.unwrap_or(TimeSeries {
                 period_s,
-                ..Line::default()
+                ..TimeSeries::default()
             })));
         }
         _ => return None,
     };
-    Some(Value::Lines(
+    Some(MathValue::Lines(
         lines
             .into_iter()
             .take(end.map_or(Some(count), place)?)
@@ -259,10 +263,10 @@ fn pick(name: &str, mut lines: Vec<Line>, arguments: &[Value], period_s: u64) ->
 /// Evaluates a metric math function. None if there is no such function for such arguments.
 pub(super) fn call(
     name: &str,
-    arguments: &[Value],
+    arguments: &[MathValue],
     span_s: &Range<u64>,
     period_s: u64,
-) -> Option<Value> {
+) -> Option<MathValue> {
     match (name, arguments) {
         ("ABS", [value]) => value.map(f64::abs),
         ("CEIL", [value]) => value.map(f64::ceil),
@@ -289,31 +293,31 @@ pub(super) fn call(
                 sum
             })
         }),
-        ("PERIOD", [Value::Line(line)]) => Some(Value::Number(line.period_s as f64)),
-        ("METRIC_COUNT", [Value::Lines(lines)]) => Some(Value::Number(lines.len() as f64)),
-        ("REMOVE_EMPTY", [Value::Lines(lines)]) => Some(Value::Lines(
+        ("PERIOD", [MathValue::Line(line)]) => Some(MathValue::Number(line.period_s as f64)),
+        ("METRIC_COUNT", [MathValue::Lines(lines)]) => Some(MathValue::Number(lines.len() as f64)),
+        ("REMOVE_EMPTY", [MathValue::Lines(lines)]) => Some(MathValue::Lines(
             lines
                 .iter()
                 .filter(|line| !line.points.is_empty())
                 .cloned()
                 .collect(),
         )),
-        ("SORT" | "SLICE" | "FIRST" | "LAST", [Value::Lines(lines), rest @ ..]) => {
+        ("SORT" | "SLICE" | "FIRST" | "LAST", [MathValue::Lines(lines), rest @ ..]) => {
             pick(name, lines.clone(), rest, period_s)
         }
-        ("TIME_SERIES", [number @ Value::Number(_)]) => Some(Value::Line(
-            Line {
+        ("TIME_SERIES", [number @ MathValue::Number(_)]) => Some(MathValue::Line(
+            TimeSeries {
                 period_s,
-                ..Line::default()
+                ..TimeSeries::default()
             }
             .fill(span_s, number),
         )),
-        ("FILL", [_, Value::Text(way)]) if way != "REPEAT" && way != "LINEAR" => None,
+        ("FILL", [_, MathValue::Text(way)]) if way != "REPEAT" && way != "LINEAR" => None,
         ("FILL", [value, filler]) => value.each(|line| line.fill(span_s, filler)),
-        ("IF", [Value::Number(condition), then, otherwise]) => {
+        ("IF", [MathValue::Number(condition), then, otherwise]) => {
             Some(if *condition == 0.0 { otherwise } else { then }.clone())
         }
-        ("IF", [Value::Line(condition), then, otherwise @ ..]) if otherwise.len() <= 1 => {
+        ("IF", [MathValue::Line(condition), then, otherwise @ ..]) if otherwise.len() <= 1 => {
             let choose = |at, holds| match holds == 0.0 {
                 true => otherwise
                     .first()
@@ -321,7 +325,7 @@ pub(super) fn call(
                     .unwrap_or(f64::NAN),
                 false => then.at(at).unwrap_or(0.0),
             };
-            Some(Value::Line(condition.map(choose)))
+            Some(MathValue::Line(condition.map(choose)))
         }
         _ => None,
     }

@@ -8,7 +8,7 @@ mod search;
 mod shapes;
 mod statistic;
 
-pub(crate) use math::Line;
-pub(crate) use plan::{Plan, by_period};
-pub(crate) use shapes::{MetricShape, MetricStat, Query, check_period};
+pub(crate) use math::TimeSeries;
+pub(crate) use plan::{QueryPlan, by_period};
+pub(crate) use shapes::{MetricDataQuery, MetricShape, MetricStat, check_period};
 pub(crate) use statistic::Statistic;

@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use quorate_metrics::{Metric, Series, Summary};
-use quorate_wire::frame::{Refusal, require};
+use quorate_metrics::{Metric, SampleSummary, Series};
+use quorate_wire::frame::{ApiCallError, require};
 
+use crate::errors::invalid_combination;
 use crate::history::MetricHistory;
-use crate::query::expression::Expression;
+use crate::query::expression::MathExpression;
 use crate::query::label::labelled;
-use crate::query::math::{self, Line, Value};
-use crate::query::search::Search;
-use crate::query::shapes::Query;
+use crate::query::math::{self, MathValue, TimeSeries};
+use crate::query::search::SearchExpression;
+use crate::query::shapes::MetricDataQuery;
 use crate::query::statistic::Statistic;
-use crate::refusal::invalid_combination;
 
 /// AWS's limits on the number of queries and of search results.
 const QUERIES_MAX: usize = 500;
@@ -23,31 +23,35 @@ const WORK_MAX: u64 = 10_000_000;
 /// The most seconds of metric history that one read fetches, summed over all its metrics.
 const READ_S_MAX: u64 = 400_000;
 
-pub(crate) struct Plan {
-    queries: Vec<Query>,
+pub(crate) struct QueryPlan {
+    queries: Vec<MetricDataQuery>,
     /// The stored metrics and searches that the metric queries read, by query id or search key.
-    sources: BTreeMap<String, Source>,
+    sources: BTreeMap<String, QuerySource>,
     /// The metric math expressions with their query ids, in dependency order.
-    expressions: Vec<(String, Expression)>,
+    expressions: Vec<(String, MathExpression)>,
     /// The shortest period among the plan's queries.
     pub(crate) period_s: u64,
 }
 
-struct Source {
-    metrics: Metrics,
+struct QuerySource {
+    metrics: MetricSelector,
     statistic: Statistic,
     period_s: u64,
     unit: Option<String>,
 }
 
-enum Metrics {
+enum MetricSelector {
     Named(Metric),
-    Searched(Search),
+    Searched(SearchExpression),
 }
 
 /// The samples of each period, with periods counted from `start_s`.
-pub(crate) fn by_period(series: &Series, start_s: u64, period_s: u64) -> BTreeMap<u64, Summary> {
-    let mut periods: BTreeMap<u64, Summary> = BTreeMap::new();
+pub(crate) fn by_period(
+    series: &Series,
+    start_s: u64,
+    period_s: u64,
+) -> BTreeMap<u64, SampleSummary> {
+    let mut periods: BTreeMap<u64, SampleSummary> = BTreeMap::new();
     for (slot, samples) in &series.points {
         periods
             .entry(slot.at_s - (slot.at_s - start_s) % period_s)
@@ -57,23 +61,26 @@ pub(crate) fn by_period(series: &Series, start_s: u64, period_s: u64) -> BTreeMa
     periods
 }
 
-fn in_expression(id: &str, why: &str) -> Refusal {
-    Refusal::Invalid(format!("Error in expression '{id}': {why}."))
+fn in_expression(id: &str, why: &str) -> ApiCallError {
+    ApiCallError::Invalid(format!("Error in expression '{id}': {why}."))
 }
 
-fn search_key(id: &str, arguments: &[Expression]) -> String {
+fn search_key(id: &str, arguments: &[MathExpression]) -> String {
     format!("{id} {arguments:?}")
 }
 
-fn search_source(query: &Query, arguments: &[Expression]) -> Result<Source, Refusal> {
+fn search_source(
+    query: &MetricDataQuery,
+    arguments: &[MathExpression],
+) -> Result<QuerySource, ApiCallError> {
     let (text, statistic, period_s) = match arguments {
-        [Expression::Text(text), Expression::Text(statistic)] => {
+        [MathExpression::Text(text), MathExpression::Text(statistic)] => {
             (text, statistic, query.period.unwrap_or(300))
         }
         [
-            Expression::Text(text),
-            Expression::Text(statistic),
-            Expression::Number(period_s),
+            MathExpression::Text(text),
+            MathExpression::Text(statistic),
+            MathExpression::Number(period_s),
         ] => (text, statistic, *period_s as u32),
         _ => {
             return Err(in_expression(
@@ -82,18 +89,18 @@ fn search_source(query: &Query, arguments: &[Expression]) -> Result<Source, Refu
             ));
         }
     };
-    let search =
-        Search::parse(text).ok_or_else(|| in_expression(&query.id, "the search cannot be read"))?;
-    Ok(Source {
-        metrics: Metrics::Searched(search),
+    let search = SearchExpression::parse(text)
+        .ok_or_else(|| in_expression(&query.id, "the search cannot be read"))?;
+    Ok(QuerySource {
+        metrics: MetricSelector::Searched(search),
         statistic: Statistic::parse(statistic)?,
         period_s: period_s.into(),
         unit: None,
     })
 }
 
-impl Plan {
-    pub(crate) fn new(queries: Vec<Query>) -> Result<Plan, Refusal> {
+impl QueryPlan {
+    pub(crate) fn new(queries: Vec<MetricDataQuery>) -> Result<QueryPlan, ApiCallError> {
         require((1..=QUERIES_MAX).contains(&queries.len()), || {
             format!("The collection MetricDataQueries must have 1 to {QUERIES_MAX} members.")
         })?;
@@ -121,11 +128,11 @@ impl Plan {
             )?;
             match (&query.metric_stat, &query.expression) {
                 (Some(stat), None) => {
-                    let metrics = Metrics::Named(stat.metric.metric());
+                    let metrics = MetricSelector::Named(stat.metric.metric());
                     let statistic = Statistic::parse(&stat.stat)?;
                     sources.insert(
                         id.clone(),
-                        Source {
+                        QuerySource {
                             metrics,
                             statistic,
                             period_s: stat.period.into(),
@@ -135,9 +142,9 @@ impl Plan {
                 }
                 (None, Some(text)) => {
                     let expression =
-                        Expression::parse(text).map_err(|why| in_expression(id, &why))?;
+                        MathExpression::parse(text).map_err(|why| in_expression(id, &why))?;
                     for part in expression.parts() {
-                        if let Expression::Call(name, arguments) = part
+                        if let MathExpression::Call(name, arguments) = part
                             && name == "SEARCH"
                         {
                             sources.insert(
@@ -149,7 +156,7 @@ impl Plan {
                     waiting.push((id.clone(), expression));
                 }
                 _ => {
-                    return Err(Refusal::Invalid(format!(
+                    return Err(ApiCallError::Invalid(format!(
                         "The query {id} must have either MetricStat or Expression."
                     )));
                 }
@@ -164,7 +171,7 @@ impl Plan {
             "The parameter Period must be greater than 0.".into()
         })?;
         let expressions = in_order(waiting, sources.keys().cloned().collect())?;
-        Ok(Plan {
+        Ok(QueryPlan {
             queries,
             sources,
             expressions,
@@ -177,21 +184,21 @@ impl Plan {
         &self,
         history: &MetricHistory,
         span_s: Range<u64>,
-    ) -> Result<Vec<(&str, Line)>, Refusal> {
+    ) -> Result<Vec<(&str, TimeSeries)>, ApiCallError> {
         let mut known = Vec::new();
         if self
             .sources
             .values()
-            .any(|source| matches!(source.metrics, Metrics::Searched(_)))
+            .any(|source| matches!(source.metrics, MetricSelector::Searched(_)))
         {
             known.extend(history.newest("", span_s.start).await?.0.into_keys());
         }
-        let mut sheet = Sheet::blank(self, span_s.clone());
+        let mut sheet = QueryEvaluation::blank(self, span_s.clone());
         let mut wanted = Vec::new();
         for (key, source) in &self.sources {
             let found: Vec<&Metric> = match &source.metrics {
-                Metrics::Named(metric) => vec![metric],
-                Metrics::Searched(search) => known
+                MetricSelector::Named(metric) => vec![metric],
+                MetricSelector::Searched(search) => known
                     .iter()
                     .filter(|metric| search.admits(metric))
                     .collect(),
@@ -221,19 +228,19 @@ impl Plan {
     }
 
     /// A dry run without data, which finds errors in the expressions. Returns the number of result series.
-    pub(crate) fn rehearse(&self) -> Result<usize, Refusal> {
-        Ok(Sheet::blank(self, 0..0).work_out()?.len())
+    pub(crate) fn dry_run(&self) -> Result<usize, ApiCallError> {
+        Ok(QueryEvaluation::blank(self, 0..0).work_out()?.len())
     }
 }
 
 fn in_order(
-    mut waiting: Vec<(String, Expression)>,
+    mut waiting: Vec<(String, MathExpression)>,
     mut known: BTreeSet<String>,
-) -> Result<Vec<(String, Expression)>, Refusal> {
+) -> Result<Vec<(String, MathExpression)>, ApiCallError> {
     let mut ordered = Vec::new();
     while !waiting.is_empty() {
         let is_known =
-            |part: &Expression| !matches!(part, Expression::Id(id) if !known.contains(id));
+            |part: &MathExpression| !matches!(part, MathExpression::Id(id) if !known.contains(id));
         let ready: Vec<_> = waiting
             .extract_if(.., |(_, expression)| {
                 expression.parts().into_iter().all(is_known)
@@ -252,23 +259,23 @@ fn in_order(
 }
 
 /// The intermediate results of evaluating a plan's CloudWatch metric queries.
-struct Sheet<'a> {
-    plan: &'a Plan,
+struct QueryEvaluation<'a> {
+    plan: &'a QueryPlan,
     span_s: Range<u64>,
-    values: BTreeMap<&'a str, Value>,
+    values: BTreeMap<&'a str, MathValue>,
     work: u64,
 }
 
-impl<'a> Sheet<'a> {
-    fn blank(plan: &'a Plan, span_s: Range<u64>) -> Sheet<'a> {
-        let blank = |source: &Source| match source.metrics {
-            Metrics::Named(_) => Value::Line(Line {
+impl<'a> QueryEvaluation<'a> {
+    fn blank(plan: &'a QueryPlan, span_s: Range<u64>) -> QueryEvaluation<'a> {
+        let blank = |source: &QuerySource| match source.metrics {
+            MetricSelector::Named(_) => MathValue::Line(TimeSeries {
                 period_s: source.period_s,
-                ..Line::default()
+                ..TimeSeries::default()
             }),
-            Metrics::Searched(_) => Value::Lines(Vec::new()),
+            MetricSelector::Searched(_) => MathValue::Lines(Vec::new()),
         };
-        Sheet {
+        QueryEvaluation {
             plan,
             span_s,
             values: plan
@@ -296,7 +303,13 @@ impl<'a> Sheet<'a> {
         }
     }
 
-    fn enter(&mut self, key: &'a str, source: &Source, metric: &Metric, series: Option<&Series>) {
+    fn enter(
+        &mut self,
+        key: &'a str,
+        source: &QuerySource,
+        metric: &Metric,
+        series: Option<&Series>,
+    ) {
         let series =
             series.filter(|series| source.unit.as_ref().is_none_or(|unit| *unit == series.unit));
         let periods = series
@@ -305,27 +318,27 @@ impl<'a> Sheet<'a> {
         let points = periods
             .filter_map(|(at, samples)| Some((at, source.statistic.of(&samples)?)))
             .collect();
-        let mut line = Line {
+        let mut line = TimeSeries {
             label: metric.name.clone(),
             metric: Some((metric.clone(), source.statistic)),
             period_s: source.period_s,
             points,
         };
-        if let Some(Value::Lines(found)) = self.values.get_mut(key) {
+        if let Some(MathValue::Lines(found)) = self.values.get_mut(key) {
             line.label = Vec::from_iter(metric.of.dimensions.values().cloned().chain([line.label]))
                 .join(" ");
             found.push(line);
         } else {
-            self.values.insert(key, Value::Line(line));
+            self.values.insert(key, MathValue::Line(line));
         }
     }
 
-    fn work_out(mut self) -> Result<Vec<(&'a str, Line)>, Refusal> {
+    fn work_out(mut self) -> Result<Vec<(&'a str, TimeSeries)>, ApiCallError> {
         for (id, expression) in &self.plan.expressions {
             let mut value = self
                 .value(id, expression)
                 .map_err(|why| in_expression(id, &why))?;
-            if let Value::Line(line) = &mut value {
+            if let MathValue::Line(line) = &mut value {
                 line.label.clone_from(id);
             }
             self.values.insert(id, value);
@@ -338,8 +351,8 @@ impl<'a> Sheet<'a> {
             .filter(|query| query.return_data != Some(false))
         {
             let lines = match self.values.remove(query.id.as_str()) {
-                Some(Value::Line(line)) => vec![line],
-                Some(Value::Lines(lines)) => lines,
+                Some(MathValue::Line(line)) => vec![line],
+                Some(MathValue::Lines(lines)) => lines,
                 _ => return Err(in_expression(&query.id, "its result must be a time series")),
             };
             results.extend(
@@ -351,31 +364,31 @@ impl<'a> Sheet<'a> {
         Ok(results)
     }
 
-    fn value(&mut self, id: &str, expression: &Expression) -> Result<Value, String> {
+    fn value(&mut self, id: &str, expression: &MathExpression) -> Result<MathValue, String> {
         let value = match expression {
-            Expression::Number(number) => Value::Number(*number),
-            Expression::Text(text) => Value::Text(text.clone()),
-            Expression::Id(other) => self.values[other.as_str()].clone(),
-            Expression::List(items) => {
+            MathExpression::Number(number) => MathValue::Number(*number),
+            MathExpression::Text(text) => MathValue::Text(text.clone()),
+            MathExpression::Id(other) => self.values[other.as_str()].clone(),
+            MathExpression::List(items) => {
                 let mut lines = Vec::new();
                 for value in self.all(id, items)? {
-                    let value = if matches!(value, Value::Number(_)) {
+                    let value = if matches!(value, MathValue::Number(_)) {
                         self.call("TIME_SERIES", &[value])?
                     } else {
                         value
                     };
                     lines.extend_from_slice(value.lines());
                 }
-                Value::Lines(lines)
+                MathValue::Lines(lines)
             }
-            Expression::Call(name, arguments) if name == "SEARCH" => {
+            MathExpression::Call(name, arguments) if name == "SEARCH" => {
                 self.values[search_key(id, arguments).as_str()].clone()
             }
-            Expression::Call(name, arguments) => {
+            MathExpression::Call(name, arguments) => {
                 let arguments = self.all(id, arguments)?;
                 self.call(name, &arguments)?
             }
-            Expression::Chain(first, rest) => {
+            MathExpression::Chain(first, rest) => {
                 let mut left = self.value(id, first)?;
                 for (operator, right) in rest {
                     self.spend(left.lines().len())?;
@@ -389,17 +402,17 @@ impl<'a> Sheet<'a> {
         Ok(value)
     }
 
-    fn all(&mut self, id: &str, expressions: &[Expression]) -> Result<Vec<Value>, String> {
+    fn all(&mut self, id: &str, expressions: &[MathExpression]) -> Result<Vec<MathValue>, String> {
         expressions
             .iter()
             .map(|expression| self.value(id, expression))
             .collect()
     }
 
-    fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
+    fn call(&self, name: &str, arguments: &[MathValue]) -> Result<MathValue, String> {
         let part = match (name, arguments) {
             ("METRICS", []) => "",
-            ("METRICS", [Value::Text(part)]) => part,
+            ("METRICS", [MathValue::Text(part)]) => part,
             _ => {
                 let result = math::call(name, arguments, &self.span_s, self.plan.period_s);
                 return result.ok_or_else(|| {
@@ -412,7 +425,7 @@ impl<'a> Sheet<'a> {
             .queries
             .iter()
             .filter(|query| query.metric_stat.is_some() && query.id.contains(part));
-        Ok(Value::Lines(
+        Ok(MathValue::Lines(
             named
                 .flat_map(|query| self.values[query.id.as_str()].lines())
                 .cloned()
@@ -428,18 +441,18 @@ mod tests {
 
     use super::*;
 
-    fn work_out(expression: &str) -> Result<Vec<f64>, Refusal> {
+    fn work_out(expression: &str) -> Result<Vec<f64>, ApiCallError> {
         let stat = |id| json!({"Id": id, "ReturnData": false, "MetricStat": {"Metric": {}, "Period": 10, "Stat": "Sum"}});
         let queries = json!([{"Id": "e", "Expression": expression}, {"Id": "two", "Expression": "2", "ReturnData": false}, stat("a"), stat("b")]);
-        let plan = Plan::new(serde_json::from_value(queries).unwrap())?;
-        let mut sheet = Sheet::blank(&plan, 0..30);
+        let plan = QueryPlan::new(serde_json::from_value(queries).unwrap())?;
+        let mut sheet = QueryEvaluation::blank(&plan, 0..30);
         for (id, points) in [("a", [(0, 2.0), (20, 6.0)]), ("b", [(0, 4.0), (10, 1.0)])] {
             sheet.values.insert(
                 id,
-                Value::Line(Line {
+                MathValue::Line(TimeSeries {
                     period_s: 10,
                     points: points.into(),
-                    ..Line::default()
+                    ..TimeSeries::default()
                 }),
             );
         }

@@ -8,21 +8,21 @@ const DEPTH_MAX: usize = 16;
 const SIGNS: &str = "{}(),=";
 
 #[derive(Debug, Clone)]
-pub(super) enum Search {
+pub(super) enum SearchExpression {
     /// The schema of a CloudWatch `SEARCH` expression: a metric's namespace, and the names of all its dimensions.
     Schema(String, BTreeSet<String>),
     /// A search term, matched against one named property of a metric, or against any. A quoted term must equal the whole value.
     Term(Option<String>, String),
-    Not(Box<Search>),
-    All(Vec<Search>),
-    Any(Vec<Search>),
+    Not(Box<SearchExpression>),
+    All(Vec<SearchExpression>),
+    Any(Vec<SearchExpression>),
 }
 
-type Tokens<'a> = VecDeque<&'a str>;
+type SearchTokens<'a> = VecDeque<&'a str>;
 
-impl Search {
-    pub(super) fn parse(mut text: &str) -> Option<Search> {
-        let mut tokens = Tokens::new();
+impl SearchExpression {
+    pub(super) fn parse(mut text: &str) -> Option<SearchExpression> {
+        let mut tokens = SearchTokens::new();
         while let Some(first) = text.trim_start().chars().next() {
             text = text.trim_start();
             let end = match first {
@@ -45,21 +45,21 @@ impl Search {
                 .take(end)
                 .skip(1)
                 .map(|name| name.trim_matches('"').to_owned());
-            all.push(Search::Schema(names.next()?, names.collect()));
+            all.push(SearchExpression::Schema(names.next()?, names.collect()));
         }
         all.push(group(&mut tokens, None, 0)?);
-        tokens.is_empty().then_some(Search::All(all))
+        tokens.is_empty().then_some(SearchExpression::All(all))
     }
 
     pub(super) fn admits(&self, metric: &Metric) -> bool {
         match self {
-            Search::Schema(namespace, names) => {
+            SearchExpression::Schema(namespace, names) => {
                 *namespace == metric.of.namespace && metric.of.dimensions.keys().eq(names)
             }
-            Search::Not(inner) => !inner.admits(metric),
-            Search::All(all) => all.iter().all(|inner| inner.admits(metric)),
-            Search::Any(any) => any.iter().any(|inner| inner.admits(metric)),
-            Search::Term(property, wanted) => {
+            SearchExpression::Not(inner) => !inner.admits(metric),
+            SearchExpression::All(all) => all.iter().all(|inner| inner.admits(metric)),
+            SearchExpression::Any(any) => any.iter().any(|inner| inner.admits(metric)),
+            SearchExpression::Term(property, wanted) => {
                 let fits = |text: &str| match wanted.starts_with('"') {
                     true => text == wanted.trim_matches('"'),
                     false => text.to_lowercase().contains(&wanted.to_lowercase()),
@@ -83,7 +83,11 @@ impl Search {
 }
 
 /// Parses the terms of a `SEARCH` expression up to and including the next closing parenthesis.
-fn group(tokens: &mut Tokens<'_>, property: Option<&str>, depth: usize) -> Option<Search> {
+fn group(
+    tokens: &mut SearchTokens<'_>,
+    property: Option<&str>,
+    depth: usize,
+) -> Option<SearchExpression> {
     let mut any = Vec::new();
     let mut all = Vec::new();
     loop {
@@ -91,35 +95,44 @@ fn group(tokens: &mut Tokens<'_>, property: Option<&str>, depth: usize) -> Optio
             all.push(term(tokens, property, depth + 1)?);
             continue;
         }
-        any.push(Search::All(std::mem::take(&mut all)));
+        any.push(SearchExpression::All(std::mem::take(&mut all)));
         if tokens.pop_front() == Some(")") {
-            return Some(Search::Any(any));
+            return Some(SearchExpression::Any(any));
         }
     }
 }
 
-fn term(tokens: &mut Tokens<'_>, property: Option<&str>, depth: usize) -> Option<Search> {
+fn term(
+    tokens: &mut SearchTokens<'_>,
+    property: Option<&str>,
+    depth: usize,
+) -> Option<SearchExpression> {
     match tokens.pop_front().filter(|_| depth < DEPTH_MAX)? {
         "(" => group(tokens, property, depth),
-        "NOT" => Some(Search::Not(term(tokens, property, depth + 1)?.into())),
+        "NOT" => Some(SearchExpression::Not(
+            term(tokens, property, depth + 1)?.into(),
+        )),
         sign if SIGNS.contains(sign) => None,
         name if tokens.front() == Some(&"=") => {
             tokens.pop_front();
             term(tokens, Some(name.trim_matches('"')), depth + 1)
         }
-        text => Some(Search::Term(property.map(str::to_owned), text.to_owned())),
+        text => Some(SearchExpression::Term(
+            property.map(str::to_owned),
+            text.to_owned(),
+        )),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use quorate_metrics::Subject;
+    use quorate_metrics::MetricSubject;
 
     use super::*;
 
     #[test]
     fn searches_match_by_schema_and_terms() {
-        let metric = Subject::new("AWS/RDS")
+        let metric = MetricSubject::new("AWS/RDS")
             .with("Role", "READER")
             .metric("DBLoad");
         for (text, expected) in [
@@ -137,7 +150,7 @@ mod tests {
             (&"(".repeat(2_000), None),
         ] {
             assert_eq!(
-                Search::parse(text).map(|search| search.admits(&metric)),
+                SearchExpression::parse(text).map(|search| search.admits(&metric)),
                 expected,
                 "{text}"
             );

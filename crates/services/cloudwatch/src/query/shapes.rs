@@ -1,11 +1,11 @@
 //! Metrics and queries as requests and alarms spell them.
 
-use quorate_wire::frame::Refusal;
+use quorate_wire::frame::ApiCallError;
 use serde::{Deserialize, Serialize};
 
-use quorate_metrics::{Metric, Subject};
+use quorate_metrics::{Metric, MetricSubject};
 
-use crate::refusal::invalid_value;
+use crate::errors::invalid_value;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -35,7 +35,7 @@ pub(crate) struct MetricStat {
 /// A `MetricDataQuery`.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct Query {
+pub(crate) struct MetricDataQuery {
     pub(crate) id: String,
     pub(crate) metric_stat: Option<MetricStat>,
     pub(crate) expression: Option<String>,
@@ -62,7 +62,7 @@ impl MetricShape {
     }
 
     pub(crate) fn metric(&self) -> Metric {
-        let mut subject = Subject::new(&self.namespace);
+        let mut subject = MetricSubject::new(&self.namespace);
         for Dimension { name, value } in &self.dimensions {
             let mut value = value.clone().unwrap_or_default();
             if self.namespace == "AWS/RDS" && name.ends_with("Identifier") {
@@ -88,7 +88,7 @@ impl MetricShape {
     }
 }
 
-pub(crate) fn check_period(period_s: u32) -> Result<u64, Refusal> {
+pub(crate) fn check_period(period_s: u32) -> Result<u64, ApiCallError> {
     if [1, 5, 10, 20, 30].contains(&period_s) || (period_s > 0 && period_s.is_multiple_of(60)) {
         return Ok(period_s.into());
     }

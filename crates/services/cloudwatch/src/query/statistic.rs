@@ -1,9 +1,9 @@
 //! CloudWatch's statistics, which aggregate the samples of one period.
 
-use quorate_metrics::Summary;
-use quorate_wire::frame::Refusal;
+use quorate_metrics::SampleSummary;
+use quorate_wire::frame::ApiCallError;
 
-use crate::refusal::invalid_value;
+use crate::errors::invalid_value;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Statistic {
@@ -16,7 +16,7 @@ pub(crate) enum Statistic {
 }
 
 impl Statistic {
-    pub(crate) fn parse(name: &str) -> Result<Statistic, Refusal> {
+    pub(crate) fn parse(name: &str) -> Result<Statistic, ApiCallError> {
         let percent = name
             .strip_prefix(['p', 'P'])
             .and_then(|number| number.parse().ok());
@@ -42,7 +42,7 @@ impl Statistic {
         }
     }
 
-    pub(crate) fn of(self, samples: &Summary) -> Option<f64> {
+    pub(crate) fn of(self, samples: &SampleSummary) -> Option<f64> {
         match self {
             Statistic::SampleCount => Some(samples.count),
             Statistic::Sum => Some(samples.sum),

@@ -7,7 +7,7 @@ const STEADY_ROUNDS: u32 = 6;
 
 /// The other voters' state in one round of the health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Peers {
+pub(super) enum PeerVotersState {
     /// No other voter of the catalog answered this round of the health check.
     Silent,
     /// The catalog's other voters have a quorum without this node, and had no outage.
@@ -18,7 +18,7 @@ pub(super) enum Peers {
 
 /// The health check's verdict on this host's network link to the other hosts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Link {
+pub(super) enum LinkVerdict {
     #[default]
     Usable,
     /// The health check cannot tell whether this host's network link is down again, or the other hosts are down.
@@ -28,16 +28,16 @@ pub(super) enum Link {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct FlapWatch {
+pub(super) struct FlapDamper {
     outages: u32,
     answered_rounds: u32,
-    link: Link,
+    link: LinkVerdict,
 }
 
-impl FlapWatch {
+impl FlapDamper {
     /// Records a health check round, and returns the verdict on the link.
-    pub(super) fn note(&mut self, peers: Peers) -> Link {
-        if peers == Peers::Silent {
+    pub(super) fn note(&mut self, peers: PeerVotersState) -> LinkVerdict {
+        if peers == PeerVotersState::Silent {
             self.outages += u32::from(self.answered_rounds > 0);
             self.answered_rounds = 0;
         } else if self.answered_rounds < STEADY_ROUNDS {
@@ -46,10 +46,14 @@ impl FlapWatch {
             self.outages = 0;
         }
         self.link = match (peers, self.link) {
-            _ if self.outages < 2 => Link::Usable,
-            (Peers::Unsteady, _) | (Peers::Steady, Link::Usable) => Link::Usable,
-            (Peers::Steady, _) | (Peers::Silent, Link::Flapping) => Link::Flapping,
-            (Peers::Silent, _) => Link::Suspect,
+            _ if self.outages < 2 => LinkVerdict::Usable,
+            (PeerVotersState::Unsteady, _) | (PeerVotersState::Steady, LinkVerdict::Usable) => {
+                LinkVerdict::Usable
+            }
+            (PeerVotersState::Steady, _) | (PeerVotersState::Silent, LinkVerdict::Flapping) => {
+                LinkVerdict::Flapping
+            }
+            (PeerVotersState::Silent, _) => LinkVerdict::Suspect,
         };
         self.link
     }
@@ -66,17 +70,17 @@ mod tests {
     /// Runs health check rounds in which the peers are `.` silent, `s` steady or `u` unsteady. Returns the link's verdicts: `-`
     /// usable, `?` suspect, `F` flapping.
     fn verdicts(rounds: &str) -> String {
-        let mut watch = FlapWatch::default();
+        let mut watch = FlapDamper::default();
         let peers = rounds.chars().map(|round| match round {
-            '.' => Peers::Silent,
-            's' => Peers::Steady,
-            _ => Peers::Unsteady,
+            '.' => PeerVotersState::Silent,
+            's' => PeerVotersState::Steady,
+            _ => PeerVotersState::Unsteady,
         });
         peers
             .map(|peers| match watch.note(peers) {
-                Link::Usable => '-',
-                Link::Suspect => '?',
-                Link::Flapping => 'F',
+                LinkVerdict::Usable => '-',
+                LinkVerdict::Suspect => '?',
+                LinkVerdict::Flapping => 'F',
             })
             .collect()
     }

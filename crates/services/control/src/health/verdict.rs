@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::flapping::{FlapWatch, Link, Peers};
+use super::flapping::{FlapDamper, LinkVerdict, PeerVotersState};
 
 /// The number of consecutive health checks that must agree before a node withdraws from the region or returns. Each takes half a
 /// lease.
 const ROUNDS: u32 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Fault {
+pub(super) enum HostFault {
     #[error("its disk does not complete writes")]
     HungDisk,
     #[error("its network loses large packets; check the MTU")]
@@ -62,21 +62,21 @@ impl PeerProbe {
     }
 }
 
-pub(super) fn decide_fault(local: Option<Fault>, peers: &[PeerProbe]) -> Option<Fault> {
+pub(super) fn decide_fault(local: Option<HostFault>, peers: &[PeerProbe]) -> Option<HostFault> {
     let all = |holds: fn(&PeerProbe) -> bool| !peers.is_empty() && peers.iter().all(holds);
     if local.is_some() && all(|peer| peer.has_local_fault == Some(false)) {
         return local;
     }
     // A host that loses packets rarely hears from all peers within one health check round. So use each peer's latest reply, from
     // any round.
-    if local == Some(Fault::LosesPackets) {
+    if local == Some(HostFault::LosesPackets) {
         return local.filter(|_| all(|peer| peer.was_healthy));
     }
     if all(|peer| peer.cannot_connect) {
-        return Some(Fault::RefusesConnections);
+        return Some(HostFault::RefusesConnections);
     }
     all(|peer| peer.has_local_fault.is_some() && !peer.large_call_passed)
-        .then_some(Fault::LosesLargePackets)
+        .then_some(HostFault::LosesLargePackets)
 }
 
 /// Whether this node has lost its link to a peer and its lease, while the other voters keep theirs. Its engines would not fail over
@@ -89,20 +89,20 @@ pub(super) fn is_cut_off(own: LeaseStatus, peers: &[PeerProbe]) -> bool {
             .any(|peer| peer.standing >= Some(LeaseStatus::HeldWithPeer))
 }
 
-pub(super) fn link_fault(flaps: &mut FlapWatch, peers: &[PeerProbe]) -> Option<Fault> {
+pub(super) fn link_fault(flaps: &mut FlapDamper, peers: &[PeerProbe]) -> Option<HostFault> {
     let peers = match peers.iter().filter_map(|peer| peer.standing).max() {
-        None => Peers::Silent,
-        Some(LeaseStatus::Steady) => Peers::Steady,
-        Some(_) => Peers::Unsteady,
+        None => PeerVotersState::Silent,
+        Some(LeaseStatus::Steady) => PeerVotersState::Steady,
+        Some(_) => PeerVotersState::Unsteady,
     };
     match flaps.note(peers) {
-        Link::Usable => None,
-        Link::Suspect => Some(Fault::IsolatedAgain),
-        Link::Flapping => Some(Fault::Flapping),
+        LinkVerdict::Usable => None,
+        LinkVerdict::Suspect => Some(HostFault::IsolatedAgain),
+        LinkVerdict::Flapping => Some(HostFault::Flapping),
     }
 }
 
-pub(super) fn standing_of(is_held: bool, flaps: &FlapWatch, peers: &[PeerProbe]) -> LeaseStatus {
+pub(super) fn standing_of(is_held: bool, flaps: &FlapDamper, peers: &[PeerProbe]) -> LeaseStatus {
     let has_peer = peers
         .iter()
         .any(|peer| peer.standing >= Some(LeaseStatus::Held));
@@ -115,12 +115,12 @@ pub(super) fn standing_of(is_held: bool, flaps: &FlapWatch, peers: &[PeerProbe])
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Debounce {
+pub(super) struct FaultDebouncer {
     is_faulty: bool,
     contrary_rounds: u32,
 }
 
-impl Debounce {
+impl FaultDebouncer {
     /// Records a health check round's result. Returns true if the node's verdict has flipped between healthy and faulty.
     pub(super) fn flips(&mut self, is_faulty: bool) -> bool {
         if is_faulty == self.is_faulty {
@@ -131,7 +131,7 @@ impl Debounce {
         if self.contrary_rounds < ROUNDS {
             return false;
         }
-        *self = Debounce {
+        *self = FaultDebouncer {
             is_faulty,
             contrary_rounds: 0,
         };
@@ -173,13 +173,13 @@ mod tests {
     fn only_a_fault_of_this_host_alone_counts() {
         for (has_local_fault, peers, fault) in [
             (false, [WELL, WELL], None),
-            (true, [WELL, WELL], Some(Fault::HungDisk)),
+            (true, [WELL, WELL], Some(HostFault::HungDisk)),
             (true, [STALLED, WELL], None),
             (true, [SILENT, WELL], None),
             (
                 false,
                 [SMALL_ONLY, SMALL_ONLY],
-                Some(Fault::LosesLargePackets),
+                Some(HostFault::LosesLargePackets),
             ),
             (false, [SMALL_ONLY, WELL], None),
             (false, [SMALL_ONLY, SILENT], None),
@@ -188,11 +188,11 @@ mod tests {
             (
                 false,
                 [LOCKED_OUT, LOCKED_OUT],
-                Some(Fault::RefusesConnections),
+                Some(HostFault::RefusesConnections),
             ),
         ] {
             assert_eq!(
-                decide_fault(has_local_fault.then_some(Fault::HungDisk), &peers),
+                decide_fault(has_local_fault.then_some(HostFault::HungDisk), &peers),
                 fault,
                 "{has_local_fault} {peers:?}"
             );
@@ -201,7 +201,7 @@ mod tests {
 
     #[test]
     fn a_host_that_loses_packets_withdraws_unless_the_whole_network_does() {
-        let lossy = Some(Fault::LosesPackets);
+        let lossy = Some(HostFault::LosesPackets);
         assert_eq!(decide_fault(lossy, &[SILENT, WELL]), lossy);
         assert_eq!(decide_fault(lossy, &[SILENT, STALLED]), None);
         assert_eq!(
@@ -224,7 +224,7 @@ mod tests {
 
     #[test]
     fn the_verdict_changes_after_three_rounds_in_a_row() {
-        let mut verdict = Debounce::default();
+        let mut verdict = FaultDebouncer::default();
         let rounds = [1, 1, 0, 1, 1, 1, 1, 0, 0, 0];
         let flips = rounds.map(|faulty| u8::from(verdict.flips(faulty == 1)));
         assert_eq!(flips, [0, 0, 0, 0, 0, 1, 0, 0, 0, 1]);

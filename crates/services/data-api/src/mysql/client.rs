@@ -6,23 +6,25 @@ use mysql_async::prelude::{Protocol, Queryable};
 use mysql_async::{Conn, Error, OptsBuilder, QueryResult, SslOpts};
 
 use super::values::{cell, column, value};
-use crate::placeholders::Statement;
-use crate::records::Records;
-use crate::refusal::Refusal;
-use crate::request::Parameter;
-use crate::session::{ENGINE_IDLE_S, Login, READ_BYTES_MAX, Session, Step};
+use crate::error::DataApiError;
+use crate::placeholders::RewrittenStatement;
+use crate::records::StatementResult;
+use crate::request::SqlParameter;
+use crate::session::{
+    DatabaseLogin, DatabaseSession, ENGINE_IDLE_S, READ_BYTES_MAX, SessionCommand,
+};
 
 const SYNTAX_ERROR: u16 = 1064;
 const DEADLOCK: u16 = 1213;
 const NOT_PREPARABLE: u16 = 1295;
 
-struct Mysql {
+struct MysqlSession {
     connection: Conn,
     /// Whether the server had a transaction open after the last statement.
     has_transaction: bool,
 }
 
-async fn dial(login: &Login) -> Result<Conn, Refusal> {
+async fn dial(login: &DatabaseLogin) -> Result<Conn, DataApiError> {
     let writer = &login.writer;
     let tls = SslOpts::default()
         .with_root_certs(vec![writer.authority.as_bytes().to_vec().into()])
@@ -43,19 +45,21 @@ async fn dial(login: &Login) -> Result<Conn, Refusal> {
         .ssl_opts(tls);
     Conn::new(options).await.map_err(|error| match error {
         Error::Server(_) => refusal(error),
-        _ => Refusal::unreachable(&error),
+        _ => DataApiError::unreachable(&error),
     })
 }
 
-pub(crate) async fn connect(login: &Login) -> Result<Box<dyn Session>, Refusal> {
-    Ok(Box::new(Mysql {
+pub(crate) async fn connect(
+    login: &DatabaseLogin,
+) -> Result<Box<dyn DatabaseSession>, DataApiError> {
+    Ok(Box::new(MysqlSession {
         connection: dial(login).await?,
         has_transaction: false,
     }))
 }
 
 /// Converts a MySQL error. Clients parse the error code and the SQLSTATE from the end of the message.
-fn refusal(error: Error) -> Refusal {
+fn refusal(error: Error) -> DataApiError {
     match error {
         Error::Server(error) => {
             let message = format!(
@@ -65,21 +69,23 @@ fn refusal(error: Error) -> Refusal {
             // A deadlock ends the transaction: the engine has rolled back, and a later commit would report success for the
             // remaining statements.
             if error.code == DEADLOCK {
-                Refusal::Ended(message)
+                DataApiError::Ended(message)
             } else {
-                Refusal::Database(message)
+                DataApiError::Database(message)
             }
         }
 
         // Match the message: the driver has no error type for an oversized packet.
-        other if other.to_string().contains("max_allowed_packet") => Refusal::too_large(),
-        other => Refusal::lost(&other),
+        other if other.to_string().contains("max_allowed_packet") => DataApiError::too_large(),
+        other => DataApiError::lost(&other),
     }
 }
 
 /// Reads the first result set. A procedure may return more, and an error among them.
-async fn read(mut result: QueryResult<'_, 'static, impl Protocol>) -> Result<Records, Refusal> {
-    let mut records = Records::default();
+async fn read(
+    mut result: QueryResult<'_, 'static, impl Protocol>,
+) -> Result<StatementResult, DataApiError> {
+    let mut records = StatementResult::default();
     records.columns = result.columns_ref().iter().map(column).collect();
     if records.columns.is_empty() {
         (records.updated, records.generated) = (result.affected_rows(), result.last_insert_id());
@@ -97,17 +103,17 @@ async fn read(mut result: QueryResult<'_, 'static, impl Protocol>) -> Result<Rec
     Ok(records)
 }
 
-impl Mysql {
+impl MysqlSession {
     async fn execute(
         &mut self,
-        statement: &Statement,
-        parameters: &[&Parameter],
-    ) -> Result<Records, Refusal> {
+        statement: &RewrittenStatement,
+        parameters: &[&SqlParameter],
+    ) -> Result<StatementResult, DataApiError> {
         let sql = statement.text.as_str();
         match self.connection.prep(sql).await {
             // Check the parameter count here: the driver would close the connection on a mismatch.
             Ok(prepared) if prepared.params().len() != parameters.len() => {
-                Err(Refusal::positional())
+                Err(DataApiError::positional())
             }
             Ok(prepared) => {
                 let values: Vec<_> = parameters
@@ -133,13 +139,13 @@ impl Mysql {
                     && statement.goes_on
                     && !sql.to_lowercase().contains("begin") =>
             {
-                Err(Refusal::several_statements())
+                Err(DataApiError::several_statements())
             }
             Err(error) => Err(refusal(error)),
         }
     }
 
-    async fn reset(&mut self) -> Result<(), Refusal> {
+    async fn reset(&mut self) -> Result<(), DataApiError> {
         self.has_transaction = false;
         let is_reset = self.connection.reset().await.map_err(refusal)?;
         let database: Option<Option<String>> = self
@@ -150,52 +156,56 @@ impl Mysql {
         if is_reset && database.flatten().as_deref() == self.connection.opts().db_name() {
             return Ok(());
         }
-        Err(Refusal::Ended(String::from("A reset does not undo USE.")))
+        Err(DataApiError::Ended(String::from(
+            "A reset does not undo USE.",
+        )))
     }
 }
 
 #[async_trait]
-impl Session for Mysql {
+impl DatabaseSession for MysqlSession {
     async fn run(
         &mut self,
-        statement: &Statement,
-        parameters: &[&Parameter],
-    ) -> Result<Records, Refusal> {
+        statement: &RewrittenStatement,
+        parameters: &[&SqlParameter],
+    ) -> Result<StatementResult, DataApiError> {
         let result = self.execute(statement, parameters).await;
         if matches!(
             result,
-            Err(Refusal::Database(_) | Refusal::Invalid(_) | Refusal::BadRequest(_))
+            Err(DataApiError::Database(_) | DataApiError::Invalid(_) | DataApiError::BadRequest(_))
         ) {
             // Ping to get the transaction status, which an error packet lacks. Which errors roll back depends on the engine, its
             // version and its parameters.
             self.connection
                 .ping()
                 .await
-                .map_err(|error| Refusal::lost(&error))?;
+                .map_err(|error| DataApiError::lost(&error))?;
         }
         let status = self.connection.last_ok_packet().map(|ok| ok.status_flags());
         let is_open =
             status.is_none_or(|status| status.contains(StatusFlags::SERVER_STATUS_IN_TRANS));
         let was_open = std::mem::replace(&mut self.has_transaction, is_open);
         match result {
-            Err(Refusal::Database(message)) if was_open && !is_open => Err(Refusal::Ended(message)),
+            Err(DataApiError::Database(message)) if was_open && !is_open => {
+                Err(DataApiError::Ended(message))
+            }
             other => other,
         }
     }
 
-    async fn step(&mut self, step: Step) -> Result<(), Refusal> {
+    async fn step(&mut self, step: SessionCommand) -> Result<(), DataApiError> {
         let sql = match step {
             // Unlike BEGIN, disabling autocommit also covers the statements after an implicit commit.
-            Step::Begin => "SET autocommit = 0",
-            Step::Commit => "COMMIT",
-            Step::Rollback => "ROLLBACK",
-            Step::Ping => "DO 0",
-            Step::Reset => return self.reset().await,
+            SessionCommand::Begin => "SET autocommit = 0",
+            SessionCommand::Commit => "COMMIT",
+            SessionCommand::Rollback => "ROLLBACK",
+            SessionCommand::Ping => "DO 0",
+            SessionCommand::Reset => return self.reset().await,
         };
         self.connection.query_drop(sql).await.map_err(refusal)
     }
 
-    async fn abort(self: Box<Self>, login: &Login) -> Result<(), Refusal> {
+    async fn abort(self: Box<Self>, login: &DatabaseLogin) -> Result<(), DataApiError> {
         let kill = format!("KILL {}", self.connection.id());
         dial(login).await?.query_drop(kill).await.map_err(refusal)
     }

@@ -5,16 +5,16 @@ use jiff::civil::Time;
 use mysql_async::Value;
 use mysql_async::consts::{ColumnFlags, ColumnType as T};
 
-use crate::records::{Cell, Column, Jdbc};
-use crate::refusal::Refusal;
-use crate::request::Given;
+use crate::error::DataApiError;
+use crate::records::{ColumnMetadata, JdbcType, ResultValue};
+use crate::request::ParameterValue;
 
 const BINARY_CHARSET: u16 = 63;
 
 /// Converts a parameter to a MySQL value. Type hints are ignored, because the engine converts strings by itself.
-pub(super) fn value(given: &Given, expected: Option<&mysql_async::Column>) -> Value {
+pub(super) fn value(given: &ParameterValue, expected: Option<&mysql_async::Column>) -> Value {
     // MySQL expects a DATETIME in `CAST(? AS TIME)`, and would read 01:02:03 as a date.
-    if let (Given::Text(text), Some(T::MYSQL_TYPE_DATETIME)) =
+    if let (ParameterValue::Text(text), Some(T::MYSQL_TYPE_DATETIME)) =
         (given, expected.map(mysql_async::Column::column_type))
         && let Ok(time) = Time::strptime("%H:%M:%S%.f", text)
     {
@@ -28,44 +28,46 @@ pub(super) fn value(given: &Given, expected: Option<&mysql_async::Column>) -> Va
         );
     }
     match given {
-        Given::Null(_) => Value::NULL,
-        Given::Boolean(flag) => flag.into(),
-        Given::Long(long) => long.into(),
-        Given::Double(double) => double.into(),
-        Given::Text(text) => text.into(),
-        Given::Blob(bytes) => bytes.into(),
+        ParameterValue::Null(_) => Value::NULL,
+        ParameterValue::Boolean(flag) => flag.into(),
+        ParameterValue::Long(long) => long.into(),
+        ParameterValue::Double(double) => double.into(),
+        ParameterValue::Text(text) => text.into(),
+        ParameterValue::Blob(bytes) => bytes.into(),
     }
 }
 
-pub(super) fn column(column: &mysql_async::Column) -> Column {
+pub(super) fn column(column: &mysql_async::Column) -> ColumnMetadata {
     let is_binary = column.character_set() == BINARY_CHARSET;
     let (name, jdbc) = match column.column_type() {
-        T::MYSQL_TYPE_TINY | T::MYSQL_TYPE_BIT if column.column_length() == 1 => ("BIT", Jdbc::Bit),
-        T::MYSQL_TYPE_TINY => ("TINYINT", Jdbc::TinyInt),
-        T::MYSQL_TYPE_SHORT => ("SMALLINT", Jdbc::SmallInt),
-        T::MYSQL_TYPE_YEAR => ("YEAR", Jdbc::SmallInt),
-        T::MYSQL_TYPE_INT24 => ("MEDIUMINT", Jdbc::Integer),
-        T::MYSQL_TYPE_LONG => ("INT", Jdbc::Integer),
-        T::MYSQL_TYPE_LONGLONG => ("BIGINT", Jdbc::BigInt),
-        T::MYSQL_TYPE_FLOAT => ("FLOAT", Jdbc::Real),
-        T::MYSQL_TYPE_DOUBLE => ("DOUBLE", Jdbc::Double),
-        T::MYSQL_TYPE_NEWDECIMAL => ("DECIMAL", Jdbc::Decimal),
-        T::MYSQL_TYPE_DATE => ("DATE", Jdbc::Date),
-        T::MYSQL_TYPE_TIME => ("TIME", Jdbc::Time),
-        T::MYSQL_TYPE_DATETIME => ("DATETIME", Jdbc::Timestamp),
-        T::MYSQL_TYPE_TIMESTAMP => ("TIMESTAMP", Jdbc::Timestamp),
-        T::MYSQL_TYPE_JSON => ("JSON", Jdbc::VarChar),
-        T::MYSQL_TYPE_VAR_STRING if is_binary => ("VARBINARY", Jdbc::Binary),
-        T::MYSQL_TYPE_STRING if is_binary => ("BINARY", Jdbc::Binary),
-        _ if is_binary => ("BLOB", Jdbc::Binary),
-        T::MYSQL_TYPE_VAR_STRING => ("VARCHAR", Jdbc::VarChar),
-        T::MYSQL_TYPE_STRING => ("CHAR", Jdbc::Char),
-        _ => ("TEXT", Jdbc::VarChar),
+        T::MYSQL_TYPE_TINY | T::MYSQL_TYPE_BIT if column.column_length() == 1 => {
+            ("BIT", JdbcType::Bit)
+        }
+        T::MYSQL_TYPE_TINY => ("TINYINT", JdbcType::TinyInt),
+        T::MYSQL_TYPE_SHORT => ("SMALLINT", JdbcType::SmallInt),
+        T::MYSQL_TYPE_YEAR => ("YEAR", JdbcType::SmallInt),
+        T::MYSQL_TYPE_INT24 => ("MEDIUMINT", JdbcType::Integer),
+        T::MYSQL_TYPE_LONG => ("INT", JdbcType::Integer),
+        T::MYSQL_TYPE_LONGLONG => ("BIGINT", JdbcType::BigInt),
+        T::MYSQL_TYPE_FLOAT => ("FLOAT", JdbcType::Real),
+        T::MYSQL_TYPE_DOUBLE => ("DOUBLE", JdbcType::Double),
+        T::MYSQL_TYPE_NEWDECIMAL => ("DECIMAL", JdbcType::Decimal),
+        T::MYSQL_TYPE_DATE => ("DATE", JdbcType::Date),
+        T::MYSQL_TYPE_TIME => ("TIME", JdbcType::Time),
+        T::MYSQL_TYPE_DATETIME => ("DATETIME", JdbcType::Timestamp),
+        T::MYSQL_TYPE_TIMESTAMP => ("TIMESTAMP", JdbcType::Timestamp),
+        T::MYSQL_TYPE_JSON => ("JSON", JdbcType::VarChar),
+        T::MYSQL_TYPE_VAR_STRING if is_binary => ("VARBINARY", JdbcType::Binary),
+        T::MYSQL_TYPE_STRING if is_binary => ("BINARY", JdbcType::Binary),
+        _ if is_binary => ("BLOB", JdbcType::Binary),
+        T::MYSQL_TYPE_VAR_STRING => ("VARCHAR", JdbcType::VarChar),
+        T::MYSQL_TYPE_STRING => ("CHAR", JdbcType::Char),
+        _ => ("TEXT", JdbcType::VarChar),
     };
     let is_unsigned = name.ends_with("INT") && column.flags().contains(ColumnFlags::UNSIGNED_FLAG);
     let own = column.org_name_str();
     let label = column.name_str();
-    Column {
+    ColumnMetadata {
         name: if own.is_empty() {
             label.to_string()
         } else {
@@ -78,19 +80,21 @@ pub(super) fn column(column: &mysql_async::Column) -> Column {
     }
 }
 
-pub(super) fn cell((value, column): (Value, &Column)) -> Result<Cell, Refusal> {
-    Ok(Cell::Text(match (value, column.jdbc) {
-        (Value::NULL, _) => return Ok(Cell::Null),
-        (Value::Bytes(bytes), Jdbc::Binary) => return Ok(Cell::Blob(bytes)),
-        (Value::Bytes(bytes), Jdbc::Bit) if bytes == [0] => String::from("0"),
+pub(super) fn cell((value, column): (Value, &ColumnMetadata)) -> Result<ResultValue, DataApiError> {
+    Ok(ResultValue::Text(match (value, column.jdbc) {
+        (Value::NULL, _) => return Ok(ResultValue::Null),
+        (Value::Bytes(bytes), JdbcType::Binary) => return Ok(ResultValue::Blob(bytes)),
+        (Value::Bytes(bytes), JdbcType::Bit) if bytes == [0] => String::from("0"),
         (Value::Bytes(bytes), _) => String::from_utf8(bytes).map_err(|_| {
-            Refusal::Unsupported(format!("The column {} is not in UTF-8.", column.label))
+            DataApiError::Unsupported(format!("The column {} is not in UTF-8.", column.label))
         })?,
         (Value::Int(long), _) => long.to_string(),
         (Value::UInt(long), _) => long.to_string(),
         (Value::Float(float), _) => format!("{float:?}"),
         (Value::Double(double), _) => format!("{double:?}"),
-        (Value::Date(year, month, day, ..), Jdbc::Date) => format!("{year:04}-{month:02}-{day:02}"),
+        (Value::Date(year, month, day, ..), JdbcType::Date) => {
+            format!("{year:04}-{month:02}-{day:02}")
+        }
         (Value::Date(year, month, day, hours, minutes, seconds, micros), _) => {
             format!(
                 "{year:04}-{month:02}-{day:02} {}",
@@ -123,16 +127,16 @@ mod tests {
     fn values_get_the_types_and_texts_of_jdbc() {
         #[rustfmt::skip]
         let cases = [
-            (T::MYSQL_TYPE_TINY, 1, Value::Int(1), Jdbc::Bit, "1"),
-            (T::MYSQL_TYPE_TINY, 4, Value::Int(1), Jdbc::TinyInt, "1"),
-            (T::MYSQL_TYPE_BIT, 1, Value::Bytes(vec![0]), Jdbc::Bit, "0"),
-            (T::MYSQL_TYPE_LONGLONG, 20, Value::UInt(u64::MAX), Jdbc::BigInt, "18446744073709551615"),
-            (T::MYSQL_TYPE_FLOAT, 12, Value::Float(0.1), Jdbc::Real, "0.1"),
-            (T::MYSQL_TYPE_NEWDECIMAL, 5, "1.50".into(), Jdbc::Decimal, "1.50"),
-            (T::MYSQL_TYPE_JSON, 0, "{}".into(), Jdbc::VarChar, "{}"),
-            (T::MYSQL_TYPE_DATE, 10, Value::Date(2024, 2, 9, 0, 0, 0, 0), Jdbc::Date, "2024-02-09"),
-            (T::MYSQL_TYPE_DATETIME, 26, Value::Date(2024, 2, 9, 1, 2, 3, 45_000), Jdbc::Timestamp, "2024-02-09 01:02:03.045"),
-            (T::MYSQL_TYPE_TIME, 10, Value::Time(true, 34, 22, 59, 50, 0), Jdbc::Time, "-838:59:50"),
+            (T::MYSQL_TYPE_TINY, 1, Value::Int(1), JdbcType::Bit, "1"),
+            (T::MYSQL_TYPE_TINY, 4, Value::Int(1), JdbcType::TinyInt, "1"),
+            (T::MYSQL_TYPE_BIT, 1, Value::Bytes(vec![0]), JdbcType::Bit, "0"),
+            (T::MYSQL_TYPE_LONGLONG, 20, Value::UInt(u64::MAX), JdbcType::BigInt, "18446744073709551615"),
+            (T::MYSQL_TYPE_FLOAT, 12, Value::Float(0.1), JdbcType::Real, "0.1"),
+            (T::MYSQL_TYPE_NEWDECIMAL, 5, "1.50".into(), JdbcType::Decimal, "1.50"),
+            (T::MYSQL_TYPE_JSON, 0, "{}".into(), JdbcType::VarChar, "{}"),
+            (T::MYSQL_TYPE_DATE, 10, Value::Date(2024, 2, 9, 0, 0, 0, 0), JdbcType::Date, "2024-02-09"),
+            (T::MYSQL_TYPE_DATETIME, 26, Value::Date(2024, 2, 9, 1, 2, 3, 45_000), JdbcType::Timestamp, "2024-02-09 01:02:03.045"),
+            (T::MYSQL_TYPE_TIME, 10, Value::Time(true, 34, 22, 59, 50, 0), JdbcType::Time, "-838:59:50"),
         ];
         for (of, length, value, jdbc, text) in cases {
             let described = mysql_async::Column::new(of)
@@ -140,15 +144,15 @@ mod tests {
                 .with_character_set(63);
             let column = column(&described);
             assert_eq!(column.jdbc, jdbc, "{of:?}");
-            assert_eq!(cell((value, &column)), Ok(Cell::Text(text.into())));
+            assert_eq!(cell((value, &column)), Ok(ResultValue::Text(text.into())));
         }
     }
 
     #[test]
     fn the_character_set_distinguishes_a_blob_from_a_text() {
         for (set, expected) in [
-            (63, Cell::Blob(b"a".to_vec())),
-            (255, Cell::Text("a".into())),
+            (63, ResultValue::Blob(b"a".to_vec())),
+            (255, ResultValue::Text("a".into())),
         ] {
             let described = mysql_async::Column::new(T::MYSQL_TYPE_BLOB).with_character_set(set);
             assert_eq!(cell(("a".into(), &column(&described))), Ok(expected));

@@ -16,32 +16,32 @@ use tokio_postgres::tls::MakeTlsConnect;
 use tokio_postgres::{Client, Config};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::metered::{Meter, Metered};
+use super::metered_socket::{MeteredReader, ReadByteCounter};
 use super::values::{column, type_of};
-use crate::directory::Writer;
-use crate::placeholders::Statement;
-use crate::records::Records;
-use crate::refusal::Refusal;
-use crate::request::Parameter;
-use crate::session::{ENGINE_IDLE_S, Login, Session, Step};
+use crate::cluster_lookup::WriterConnectionInfo;
+use crate::error::DataApiError;
+use crate::placeholders::RewrittenStatement;
+use crate::records::StatementResult;
+use crate::request::SqlParameter;
+use crate::session::{DatabaseLogin, DatabaseSession, ENGINE_IDLE_S, SessionCommand};
 
 /// The SQL that resets a session for reuse. DISCARD ALL would also remove the driver's own statements. ROLLBACK alone would log a
 /// warning.
 const RESET: &str = "BEGIN; ROLLBACK; CLOSE ALL; SET SESSION AUTHORIZATION DEFAULT; RESET ALL; UNLISTEN *; \
     SELECT pg_catalog.pg_advisory_unlock_all(); DISCARD TEMP; DISCARD SEQUENCES";
 
-type Socket = Join<Metered, OwnedWriteHalf>;
-type Tls = <MakeRustlsConnect as MakeTlsConnect<Socket>>::TlsConnect;
+type PostgresSocket = Join<MeteredReader, OwnedWriteHalf>;
+type PostgresTlsConnect = <MakeRustlsConnect as MakeTlsConnect<PostgresSocket>>::TlsConnect;
 
-struct Postgres {
+struct PostgresSession {
     client: Client,
-    meter: Meter,
+    meter: ReadByteCounter,
 }
 
 async fn dial(
-    writer: &Writer,
-    meter: Meter,
-) -> Result<(Socket, Tls), Box<dyn Error + Send + Sync>> {
+    writer: &WriterConnectionInfo,
+    meter: ReadByteCounter,
+) -> Result<(PostgresSocket, PostgresTlsConnect), Box<dyn Error + Send + Sync>> {
     let mut roots = rustls::RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(writer.authority.as_bytes()) {
         roots.add(certificate?)?;
@@ -49,19 +49,21 @@ async fn dial(
     let tls = quorate_tls::client()
         .with_root_certificates(roots)
         .with_no_client_auth();
-    let tls = MakeTlsConnect::<Socket>::make_tls_connect(
+    let tls = MakeTlsConnect::<PostgresSocket>::make_tls_connect(
         &mut MakeRustlsConnect::new(tls),
         &writer.address.ip().to_string(),
     )?;
     let socket = TcpStream::connect(writer.address).await?;
     socket.set_nodelay(true)?;
     let (from, to) = socket.into_split();
-    Ok((tokio::io::join(Metered(from, meter), to), tls))
+    Ok((tokio::io::join(MeteredReader(from, meter), to), tls))
 }
 
-pub(crate) async fn connect(login: &Login) -> Result<Box<dyn Session>, Refusal> {
+pub(crate) async fn connect(
+    login: &DatabaseLogin,
+) -> Result<Box<dyn DatabaseSession>, DataApiError> {
     let mut config = Config::new();
-    let meter = Meter::default();
+    let meter = ReadByteCounter::default();
     config
         .user(&login.user)
         .password(&login.password)
@@ -73,30 +75,30 @@ pub(crate) async fn connect(login: &Login) -> Result<Box<dyn Session>, Refusal> 
         .ssl_mode(SslMode::Require);
     let (socket, tls) = dial(&login.writer, meter.clone())
         .await
-        .map_err(|error| Refusal::unreachable(&*error))?;
+        .map_err(|error| DataApiError::unreachable(&*error))?;
     let (client, connection) =
         config
             .connect_raw(socket, tls)
             .await
             .map_err(|error| match error.code() {
                 Some(code) if *code != SqlState::CANNOT_CONNECT_NOW => refusal(&error),
-                _ => Refusal::unreachable(&error),
+                _ => DataApiError::unreachable(&error),
             })?;
     tokio::spawn(async move {
         if let Err(error) = connection.await {
             tracing::debug!(%error, "a session of the Data API has ended");
         }
     });
-    Ok(Box::new(Postgres { client, meter }))
+    Ok(Box::new(PostgresSession { client, meter }))
 }
 
 /// Converts a PostgreSQL error. Clients parse the position and the SQLSTATE from the end of the message.
-fn refusal(error: &tokio_postgres::Error) -> Refusal {
+fn refusal(error: &tokio_postgres::Error) -> DataApiError {
     let Some(error) = error.as_db_error() else {
-        return Refusal::lost(error);
+        return DataApiError::lost(error);
     };
     if error.routine() == Some("exec_parse_message") && *error.code() == SqlState::SYNTAX_ERROR {
-        return Refusal::several_statements();
+        return DataApiError::several_statements();
     }
     let mut parts = vec![format!("{}: {}", error.severity(), error.message())];
     parts.extend(error.hint().map(|hint| format!("Hint: {hint}")));
@@ -105,22 +107,22 @@ fn refusal(error: &tokio_postgres::Error) -> Refusal {
     }
     parts.push(format!("SQLState: {}", error.code().code()));
     match error.parsed_severity() {
-        Some(Severity::Error) => Refusal::Database(parts.join("; ")),
-        _ => Refusal::Ended(parts.join("; ")),
+        Some(Severity::Error) => DataApiError::Database(parts.join("; ")),
+        _ => DataApiError::Ended(parts.join("; ")),
     }
 }
 
 #[async_trait]
-impl Session for Postgres {
+impl DatabaseSession for PostgresSession {
     async fn run(
         &mut self,
-        statement: &Statement,
-        parameters: &[&Parameter],
-    ) -> Result<Records, Refusal> {
+        statement: &RewrittenStatement,
+        parameters: &[&SqlParameter],
+    ) -> Result<StatementResult, DataApiError> {
         self.meter.restart();
         let failed = |error| {
             if self.meter.is_exceeded() {
-                Refusal::too_large()
+                DataApiError::too_large()
             } else {
                 refusal(&error)
             }
@@ -132,9 +134,9 @@ impl Session for Postgres {
             .await
             .map_err(failed)?;
         if prepared.params().len() != parameters.len() {
-            return Err(Refusal::positional());
+            return Err(DataApiError::positional());
         }
-        let mut records = Records::default();
+        let mut records = StatementResult::default();
         records.columns = prepared
             .columns()
             .iter()
@@ -153,7 +155,7 @@ impl Session for Postgres {
         while let Some(row) = rows.try_next().await.map_err(failed)? {
             let cells: Result<_, _> = (0..row.len()).map(|at| row.try_get(at)).collect();
             records.push(cells.map_err(|error| {
-                Refusal::Unsupported(format!(
+                DataApiError::Unsupported(format!(
                     "The result cannot be returned: {}.",
                     error.source().unwrap_or(&error)
                 ))
@@ -167,15 +169,15 @@ impl Session for Postgres {
         Ok(records)
     }
 
-    async fn step(&mut self, step: Step) -> Result<(), Refusal> {
+    async fn step(&mut self, step: SessionCommand) -> Result<(), DataApiError> {
         let sql = match step {
-            Step::Begin => "BEGIN",
+            SessionCommand::Begin => "BEGIN",
             // After an error in the transaction, PostgreSQL's `COMMIT` rolls back and still reports success. The `SELECT` before it
             // makes that an error.
-            Step::Commit => "SELECT; COMMIT",
-            Step::Rollback => "ROLLBACK",
-            Step::Ping => "",
-            Step::Reset => RESET,
+            SessionCommand::Commit => "SELECT; COMMIT",
+            SessionCommand::Rollback => "ROLLBACK",
+            SessionCommand::Ping => "",
+            SessionCommand::Reset => RESET,
         };
         self.client
             .batch_execute(sql)
@@ -183,10 +185,10 @@ impl Session for Postgres {
             .map_err(|error| refusal(&error))
     }
 
-    async fn abort(self: Box<Self>, login: &Login) -> Result<(), Refusal> {
-        let (socket, tls) = dial(&login.writer, Meter::default())
+    async fn abort(self: Box<Self>, login: &DatabaseLogin) -> Result<(), DataApiError> {
+        let (socket, tls) = dial(&login.writer, ReadByteCounter::default())
             .await
-            .map_err(|error| Refusal::unreachable(&*error))?;
+            .map_err(|error| DataApiError::unreachable(&*error))?;
         self.client
             .cancel_token()
             .cancel_query_raw(socket, tls)

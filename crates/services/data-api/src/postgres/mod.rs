@@ -1,7 +1,7 @@
 //! Sessions with PostgreSQL.
 
 mod client;
-mod metered;
+mod metered_socket;
 mod values;
 
 pub(crate) use client::connect;

@@ -9,41 +9,41 @@ use jiff::civil::{DateTime, date};
 use postgres_protocol::types::{Range, RangeBound, range_from_sql};
 use tokio_postgres::types::{Format, FromSql, IsNull, Kind, ToSql, Type, to_sql_checked};
 
-use crate::records::{Cell, Column, Jdbc};
-use crate::refusal::Refusal;
-use crate::request::{Given, Hint, Parameter};
+use crate::error::DataApiError;
+use crate::records::{ColumnMetadata, JdbcType, ResultValue};
+use crate::request::{ParameterValue, SqlParameter, TypeHint};
 
-type Coded<T> = Result<T, Box<dyn Error + Send + Sync>>;
+type CodecResult<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
 const DAY_MICROS: i64 = 86_400_000_000;
 
 /// A parameter's PostgreSQL type. As at AWS, a string without a hint is text, and needs a cast to become anything else.
-pub(super) fn type_of(parameter: &Parameter) -> Type {
+pub(super) fn type_of(parameter: &SqlParameter) -> Type {
     match (&parameter.value, parameter.type_hint) {
-        (Given::Boolean(_), _) => Type::BOOL,
-        (Given::Long(_), _) => Type::INT8,
-        (Given::Double(_), _) => Type::FLOAT8,
-        (Given::Blob(_), _) => Type::BYTEA,
-        (Given::Null(_), None) => Type::UNKNOWN,
-        (Given::Text(_), None) => Type::TEXT,
-        (_, Some(Hint::Date)) => Type::DATE,
-        (_, Some(Hint::Decimal)) => Type::NUMERIC,
-        (_, Some(Hint::Json)) => Type::JSONB,
-        (_, Some(Hint::Time)) => Type::TIME,
-        (_, Some(Hint::Timestamp)) => Type::TIMESTAMP,
-        (_, Some(Hint::Uuid)) => Type::UUID,
+        (ParameterValue::Boolean(_), _) => Type::BOOL,
+        (ParameterValue::Long(_), _) => Type::INT8,
+        (ParameterValue::Double(_), _) => Type::FLOAT8,
+        (ParameterValue::Blob(_), _) => Type::BYTEA,
+        (ParameterValue::Null(_), None) => Type::UNKNOWN,
+        (ParameterValue::Text(_), None) => Type::TEXT,
+        (_, Some(TypeHint::Date)) => Type::DATE,
+        (_, Some(TypeHint::Decimal)) => Type::NUMERIC,
+        (_, Some(TypeHint::Json)) => Type::JSONB,
+        (_, Some(TypeHint::Time)) => Type::TIME,
+        (_, Some(TypeHint::Timestamp)) => Type::TIMESTAMP,
+        (_, Some(TypeHint::Uuid)) => Type::UUID,
     }
 }
 
-impl ToSql for Given {
-    fn to_sql(&self, of: &Type, out: &mut BytesMut) -> Coded<IsNull> {
+impl ToSql for ParameterValue {
+    fn to_sql(&self, of: &Type, out: &mut BytesMut) -> CodecResult<IsNull> {
         match self {
-            Given::Null(_) => Ok(IsNull::Yes),
-            Given::Boolean(flag) => flag.to_sql(of, out),
-            Given::Long(long) => long.to_sql(of, out),
-            Given::Double(double) => double.to_sql(of, out),
-            Given::Text(text) => text.to_sql(of, out),
-            Given::Blob(bytes) => bytes.to_sql(of, out),
+            ParameterValue::Null(_) => Ok(IsNull::Yes),
+            ParameterValue::Boolean(flag) => flag.to_sql(of, out),
+            ParameterValue::Long(long) => long.to_sql(of, out),
+            ParameterValue::Double(double) => double.to_sql(of, out),
+            ParameterValue::Text(text) => text.to_sql(of, out),
+            ParameterValue::Blob(bytes) => bytes.to_sql(of, out),
         }
     }
 
@@ -52,7 +52,7 @@ impl ToSql for Given {
     }
 
     fn encode_format(&self, _: &Type) -> Format {
-        if matches!(self, Given::Text(_)) {
+        if matches!(self, ParameterValue::Text(_)) {
             Format::Text
         } else {
             Format::Binary
@@ -62,59 +62,59 @@ impl ToSql for Given {
     to_sql_checked!();
 }
 
-pub(super) fn column(column: &tokio_postgres::Column) -> Result<Column, Refusal> {
+pub(super) fn column(column: &tokio_postgres::Column) -> Result<ColumnMetadata, DataApiError> {
     let name = column.name();
     let of = column.type_();
-    Ok(Column {
+    Ok(ColumnMetadata {
         name: name.to_owned(),
         label: name.to_owned(),
         type_name: of.name().to_owned(),
-        jdbc: jdbc(of).ok_or_else(|| Refusal::unsupported_type(of.name()))?,
+        jdbc: jdbc(of).ok_or_else(|| DataApiError::unsupported_type(of.name()))?,
         is_array: matches!(of.kind(), Kind::Array(_)),
     })
 }
 
-fn jdbc(of: &Type) -> Option<Jdbc> {
+fn jdbc(of: &Type) -> Option<JdbcType> {
     Some(match (of.kind(), of.name()) {
         (Kind::Array(inner) | Kind::Domain(inner), _) => return jdbc(inner),
-        (Kind::Range(inner), _) => return jdbc(inner).and(Some(Jdbc::Other)),
+        (Kind::Range(inner), _) => return jdbc(inner).and(Some(JdbcType::Other)),
         (Kind::Composite(_), _) => return None,
-        (Kind::Enum(_), _) | (_, "text" | "varchar" | "name" | "citext") => Jdbc::VarChar,
-        (_, "bpchar" | "char") => Jdbc::Char,
-        (_, "bool") => Jdbc::Bit,
-        (_, "int2") => Jdbc::SmallInt,
-        (_, "int4") => Jdbc::Integer,
-        (_, "int8" | "oid") => Jdbc::BigInt,
-        (_, "float4") => Jdbc::Real,
-        (_, "float8") => Jdbc::Double,
-        (_, "numeric") => Jdbc::Numeric,
-        (_, "bytea") => Jdbc::Binary,
-        (_, "date") => Jdbc::Date,
-        (_, "time") => Jdbc::Time,
-        (_, "timestamp" | "timestamptz") => Jdbc::Timestamp,
+        (Kind::Enum(_), _) | (_, "text" | "varchar" | "name" | "citext") => JdbcType::VarChar,
+        (_, "bpchar" | "char") => JdbcType::Char,
+        (_, "bool") => JdbcType::Bit,
+        (_, "int2") => JdbcType::SmallInt,
+        (_, "int4") => JdbcType::Integer,
+        (_, "int8" | "oid") => JdbcType::BigInt,
+        (_, "float4") => JdbcType::Real,
+        (_, "float8") => JdbcType::Double,
+        (_, "numeric") => JdbcType::Numeric,
+        (_, "bytea") => JdbcType::Binary,
+        (_, "date") => JdbcType::Date,
+        (_, "time") => JdbcType::Time,
+        (_, "timestamp" | "timestamptz") => JdbcType::Timestamp,
         (
             _,
             "cidr" | "inet" | "json" | "jsonb" | "pg_node_tree" | "xml" | "uuid" | "vector"
             | "void",
-        ) => Jdbc::Other,
+        ) => JdbcType::Other,
         _ => return None,
     })
 }
 
-impl FromSql<'_> for Cell {
-    fn from_sql(of: &Type, raw: &[u8]) -> Coded<Cell> {
+impl FromSql<'_> for ResultValue {
+    fn from_sql(of: &Type, raw: &[u8]) -> CodecResult<ResultValue> {
         Ok(match of.kind() {
-            Kind::Array(_) => Cell::Array(Vec::from_sql(of, raw)?),
-            Kind::Domain(inner) => Cell::from_sql(inner, raw)?,
-            Kind::Range(inner) => Cell::Text(range(inner, raw)?),
-            Kind::Enum(_) => Cell::Text(text("text", raw)?),
-            _ if *of == Type::BYTEA => Cell::Blob(raw.to_vec()),
-            _ => Cell::Text(text(of.name(), raw)?),
+            Kind::Array(_) => ResultValue::Array(Vec::from_sql(of, raw)?),
+            Kind::Domain(inner) => ResultValue::from_sql(inner, raw)?,
+            Kind::Range(inner) => ResultValue::Text(range(inner, raw)?),
+            Kind::Enum(_) => ResultValue::Text(text("text", raw)?),
+            _ if *of == Type::BYTEA => ResultValue::Blob(raw.to_vec()),
+            _ => ResultValue::Text(text(of.name(), raw)?),
         })
     }
 
-    fn from_sql_null(_: &Type) -> Coded<Cell> {
-        Ok(Cell::Null)
+    fn from_sql_null(_: &Type) -> CodecResult<ResultValue> {
+        Ok(ResultValue::Null)
     }
 
     fn accepts(_: &Type) -> bool {
@@ -122,7 +122,7 @@ impl FromSql<'_> for Cell {
     }
 }
 
-fn text(of: &str, mut raw: &[u8]) -> Coded<String> {
+fn text(of: &str, mut raw: &[u8]) -> CodecResult<String> {
     Ok(match of {
         "bool" => raw.try_get_u8()?.to_string(),
         "int2" => raw.try_get_i16()?.to_string(),
@@ -172,15 +172,15 @@ fn text(of: &str, mut raw: &[u8]) -> Coded<String> {
 }
 
 /// Formats a range value as PostgreSQL does in UTC.
-fn range(of: &Type, raw: &[u8]) -> Coded<String> {
+fn range(of: &Type, raw: &[u8]) -> CodecResult<String> {
     let Range::Nonempty(lower, upper) = range_from_sql(raw)? else {
         return Ok(String::from("empty"));
     };
-    let describe = |bound: &RangeBound<Option<&[u8]>>| -> Coded<String> {
+    let describe = |bound: &RangeBound<Option<&[u8]>>| -> CodecResult<String> {
         let (RangeBound::Inclusive(Some(raw)) | RangeBound::Exclusive(Some(raw))) = bound else {
             return Ok(String::new());
         };
-        let Cell::Text(value) = Cell::from_sql(of, raw)? else {
+        let ResultValue::Text(value) = ResultValue::from_sql(of, raw)? else {
             return Err("cast this range to text".into());
         };
         if !value.is_empty() && !value.contains([' ', ',', '"', '\\', '(', ')', '[', ']']) {
@@ -209,7 +209,7 @@ fn range(of: &Type, raw: &[u8]) -> Coded<String> {
     ))
 }
 
-fn timestamp(micros: i64, format: &str) -> Coded<String> {
+fn timestamp(micros: i64, format: &str) -> CodecResult<String> {
     const EPOCH: DateTime = date(2000, 1, 1).at(0, 0, 0, 0);
     Ok(match micros {
         i64::MAX => String::from("infinity"),
@@ -223,7 +223,7 @@ fn timestamp(micros: i64, format: &str) -> Coded<String> {
 
 /// Formats a binary NUMERIC, which consists of groups of four digits. `weight` is the position of the last group before the
 /// point.
-fn numeric(mut raw: &[u8]) -> Coded<String> {
+fn numeric(mut raw: &[u8]) -> CodecResult<String> {
     let _count = raw.try_get_u16()?;
     let weight = i32::from(raw.try_get_i16()?);
     let sign = match raw.try_get_u16()? {
@@ -288,8 +288,8 @@ mod tests {
             let raw = hex::decode(digits.replace(' ', "")).unwrap();
             assert!(jdbc(&of).is_some(), "{of}");
             assert_eq!(
-                Cell::from_sql(&of, &raw).unwrap(),
-                Cell::Text(expected.into())
+                ResultValue::from_sql(&of, &raw).unwrap(),
+                ResultValue::Text(expected.into())
             );
         }
     }
@@ -314,7 +314,7 @@ mod tests {
         ] {
             let given =
                 serde_json::json!({"name": "a", "value": {"stringValue": "1"}, "typeHint": hint});
-            let parameter: Parameter = serde_json::from_value(given).unwrap();
+            let parameter: SqlParameter = serde_json::from_value(given).unwrap();
             assert_eq!(type_of(&parameter), expected);
             assert!(matches!(
                 parameter.value.encode_format(&expected),

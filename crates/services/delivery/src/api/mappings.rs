@@ -3,37 +3,39 @@
 use std::collections::BTreeSet;
 
 use quorate_base::UnixMillis;
-use quorate_control::{Catalog, Stored, Txn};
+use quorate_control::{Catalog, StoredRecord, Txn};
 use quorate_sdk::{ApiError, Client, new_uuid};
-use quorate_wire::access::{Delegation, Lookup, Need, ServiceRole, keys};
-use quorate_wire::frame::{Pager, Refusal, Reply, TagChange, require};
+use quorate_wire::access::{
+    OwnerLookup, RequiredPermission, RoleDelegation, ServiceRole, condition_keys,
+};
+use quorate_wire::frame::{ApiCallError, Pager, Reply, TagChange, require};
 use quorate_wire::model::Operations;
 use serde_json::{Value, json};
 
 use super::model::{Input, Op};
 use super::settings::{apply, mapping_view, sending_action};
-use crate::model::{Checkpoint, Mapping};
+use crate::model::{EventSourceMapping, StreamCheckpoint};
 
 const MAPPINGS_MAX: usize = 1_000;
 /// The UUID prefix that distinguishes Quorate's event source mappings from those of the external Lambda endpoint, even on a gateway
 /// whose catalog view is stale.
 const UUID_PREFIX: &str = "0ddb0ddb";
 
-pub(super) struct Request<'a> {
+pub(super) struct MappingRequest<'a> {
     pub(super) catalog: &'a Catalog,
     pub(super) client: Client,
     pub(super) input: &'a Input,
 }
 
-fn refusal(error: ApiError) -> Refusal {
+fn refusal(error: ApiError) -> ApiCallError {
     if error.is_transient() {
-        Refusal::Unavailable(error.to_string())
+        ApiCallError::Unavailable(error.to_string())
     } else {
-        Refusal::Invalid(error.to_string())
+        ApiCallError::Invalid(error.to_string())
     }
 }
 
-impl Request<'_> {
+impl MappingRequest<'_> {
     fn uuid(&self) -> &str {
         let in_arn = self
             .input
@@ -63,19 +65,22 @@ impl Request<'_> {
         ))
     }
 
-    fn tags(&self) -> Result<TagChange<'_>, Refusal> {
+    fn tags(&self) -> Result<TagChange<'_>, ApiCallError> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
     /// Applies the request's settings to the event source mapping `before`, or to a new mapping if that is none.
-    fn changed(&self, before: Option<Mapping>) -> Result<Mapping, Refusal> {
-        let mut mapping = before.unwrap_or_else(|| Mapping {
+    fn changed(
+        &self,
+        before: Option<EventSourceMapping>,
+    ) -> Result<EventSourceMapping, ApiCallError> {
+        let mut mapping = before.unwrap_or_else(|| EventSourceMapping {
             stream_arn: self.input.event_source_arn.cloned().unwrap_or_default(),
             access_key: self.client.actor.access_key.clone(),
             since: (self.input.starting_position.text() == Some("LATEST")).then(UnixMillis::now),
             batch_size: 100,
             parallelism: 1,
-            ..Mapping::default()
+            ..EventSourceMapping::default()
         });
         apply(self.input, &mut mapping)?;
         mapping.function_arn = self.function_arn().unwrap_or(mapping.function_arn);
@@ -85,13 +90,16 @@ impl Request<'_> {
 
     /// The permissions that the request needs. Those for the delivery are the caller's or, as at AWS, those of the function's
     /// role.
-    pub(super) async fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
+    pub(super) async fn needs(
+        &self,
+        operation: Op,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let before = self
             .catalog
-            .read::<Mapping>(self.uuid())
+            .read::<EventSourceMapping>(self.uuid())
             .await?
             .map(|stored| stored.record);
-        let own = Need::new(
+        let own = RequiredPermission::new(
             format!("lambda:{}", operation.name()),
             self.arn(self.uuid()),
         )
@@ -100,7 +108,8 @@ impl Request<'_> {
         let present = before.as_ref().map(|it| it.function_arn.clone());
         let functions = BTreeSet::from_iter(present.into_iter().chain(self.function_arn()));
         let tags = self.tags()?;
-        let of_function = |arn| tags.needs(own.clone().key(keys::lambda::FunctionArn, [arn]));
+        let of_function =
+            |arn| tags.needs(own.clone().key(condition_keys::lambda::FunctionArn, [arn]));
         let mut needs = Vec::from_iter(functions.into_iter().flat_map(of_function));
         if needs.is_empty() {
             needs = tags.needs(own);
@@ -110,19 +119,19 @@ impl Request<'_> {
         {
             let mapping = self.changed(before)?;
             let role = self.function_role(&mapping.function_arn).await;
-            let by_role = role.clone().map(Delegation::IfAllowed);
+            let by_role = role.clone().map(RoleDelegation::IfAllowed);
             needs.push(
-                Need::new("dynamodb:GetRecords", mapping.stream_arn)
-                    .looked_up(Lookup::Data)
+                RequiredPermission::new("dynamodb:GetRecords", mapping.stream_arn)
+                    .looked_up(OwnerLookup::Data)
                     .delegated(by_role.clone()),
             );
             needs.push(
-                Need::new("lambda:InvokeFunction", mapping.function_arn)
-                    .delegated(role.map(Delegation::Always)),
+                RequiredPermission::new("lambda:InvokeFunction", mapping.function_arn)
+                    .delegated(role.map(RoleDelegation::Always)),
             );
             needs.extend(mapping.on_failure.and_then(|arn| {
                 Some(
-                    Need::new(
+                    RequiredPermission::new(
                         sending_action(&arn)?,
                         if arn.starts_with("arn:aws:s3:") {
                             arn + "/aws/lambda/*"
@@ -154,10 +163,10 @@ impl Request<'_> {
     }
 
     pub(super) async fn dispatch(&self, operation: Op) -> Reply {
-        let found = self.catalog.read::<Mapping>(self.uuid()).await?;
+        let found = self.catalog.read::<EventSourceMapping>(self.uuid()).await?;
         let stored = || {
             found.clone().ok_or_else(|| {
-                Refusal::NotFound("The resource you requested does not exist.".into())
+                ApiCallError::NotFound("The resource you requested does not exist.".into())
             })
         };
         match operation {
@@ -188,7 +197,7 @@ impl Request<'_> {
         }
     }
 
-    async fn check_function(&self) -> Result<(), Refusal> {
+    async fn check_function(&self) -> Result<(), ApiCallError> {
         let Some(name) = self.input.function_name.non_empty() else {
             return Ok(());
         };
@@ -207,7 +216,7 @@ impl Request<'_> {
 
     async fn create(&self) -> Reply {
         if !self.client.endpoints.forwards("lambda") {
-            return Err(Refusal::NotOffered("functions to invoke".into()));
+            return Err(ApiCallError::NotOffered("functions to invoke".into()));
         }
         self.input.function_name.required_text()?;
         require(
@@ -217,7 +226,7 @@ impl Request<'_> {
             ),
             || "StartingPosition must be LATEST or TRIM_HORIZON.".into(),
         )?;
-        let mapping = Mapping {
+        let mapping = EventSourceMapping {
             tags: self.tags()?.added,
             ..self.changed(None)?
         };
@@ -230,12 +239,12 @@ impl Request<'_> {
             .await
             .map_err(refusal)?;
         self.check_function().await?;
-        let all = self.catalog.view().table::<Mapping>()?;
+        let all = self.catalog.view().table::<EventSourceMapping>()?;
         if let Some(twin) = all.iter().find(|it| {
             it.record.stream_arn == mapping.stream_arn
                 && it.record.function_arn == mapping.function_arn
         }) {
-            return Err(Refusal::Conflict(format!(
+            return Err(ApiCallError::Conflict(format!(
                 "The event source and the function are already mapped. Update or delete the mapping with UUID {}",
                 twin.id
             )));
@@ -252,7 +261,7 @@ impl Request<'_> {
 
     fn list(&self) -> Reply {
         let input = self.input;
-        let all = self.catalog.view().select(|it: &Mapping| {
+        let all = self.catalog.view().select(|it: &EventSourceMapping| {
             input.event_source_arn.admits(&it.stream_arn)
                 && self.function_arn().is_none_or(|arn| arn == it.function_arn)
         })?;
@@ -262,7 +271,7 @@ impl Request<'_> {
             .max_items
             .within(1..=10_000)?
             .filter(|_| input.event_source_arn.non_empty().is_some());
-        let (page, marker): (Vec<&Stored<Mapping>>, _) =
+        let (page, marker): (Vec<&StoredRecord<EventSourceMapping>>, _) =
             Pager::new(size.unwrap_or(u64::MAX), &input.marker)?
                 .cut(all.iter().map(|it| (it.id.clone(), it)));
         let view: Result<Value, _> = page
@@ -272,14 +281,14 @@ impl Request<'_> {
         Ok(json!({ "EventSourceMappings": view?, "NextMarker": marker }))
     }
 
-    fn describe(&self, uuid: &str, mapping: &Mapping) -> Reply {
+    fn describe(&self, uuid: &str, mapping: &EventSourceMapping) -> Reply {
         let mut answer = mapping_view(mapping);
         answer["UUID"] = json!(uuid);
         answer["EventSourceMappingArn"] = json!(self.arn(uuid));
         answer["LastProcessingResult"] = match self
             .catalog
             .view()
-            .read::<Checkpoint>(uuid)?
+            .read::<StreamCheckpoint>(uuid)?
             .map(|it| it.record.failure)
         {
             _ if !self.client.endpoints.forwards("lambda") => {

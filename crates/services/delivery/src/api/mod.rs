@@ -5,4 +5,4 @@ mod model;
 mod service;
 mod settings;
 
-pub use service::MappingService;
+pub use service::EventSourceMappingService;

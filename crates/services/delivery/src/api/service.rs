@@ -4,62 +4,69 @@ use std::sync::Arc;
 
 use percent_encoding::percent_decode_str;
 use quorate_control::retry;
-use quorate_sdk::{Actor, LAMBDA_ROUTES, run_jobs};
-use quorate_wire::access::Need;
+use quorate_sdk::{CallerIdentity, LAMBDA_ROUTES, run_jobs};
+use quorate_wire::access::RequiredPermission;
 use quorate_wire::error::{absent, bad};
-use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
-use quorate_wire::service::{Call, Side};
+use quorate_wire::frame::{
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+};
+use quorate_wire::service::{LocalOrUpstream, VerifiedCall};
 use serde_json::{Map, Value, json};
 
-use super::mappings::Request;
+use super::mappings::MappingRequest;
 use super::model::{Input, Op};
 use crate::region::DeliveryRegion;
 
 /// Event source mappings, in all regions that this gateway serves.
-pub struct MappingService(Vec<Arc<DeliveryRegion>>);
+pub struct EventSourceMappingService(Vec<Arc<DeliveryRegion>>);
 
-impl MappingService {
+impl EventSourceMappingService {
     /// Creates the service, and starts each region's delivery jobs.
-    pub fn start(regions: impl IntoIterator<Item = DeliveryRegion>) -> MappingService {
+    pub fn start(regions: impl IntoIterator<Item = DeliveryRegion>) -> EventSourceMappingService {
         let regions = Vec::from_iter(regions.into_iter().map(Arc::new));
         for region in &regions {
             tokio::spawn(run_jobs(region.catalog.clone(), region.clone()));
         }
-        MappingService(regions)
+        EventSourceMappingService(regions)
     }
 
-    fn read<'a>(&'a self, parsed: &'a Parsed<'_, Self>) -> Result<Request<'a>, Refusal> {
+    fn read<'a>(
+        &'a self,
+        parsed: &'a ParsedCall<'_, Self>,
+    ) -> Result<MappingRequest<'a>, ApiCallError> {
         let call = parsed.call;
         let region = self
             .0
             .iter()
             .find(|region| region.client.region == call.region)
             .ok_or_else(|| {
-                Refusal::Invalid(format!("This gateway does not serve {}.", call.region))
+                ApiCallError::Invalid(format!("This gateway does not serve {}.", call.region))
             })?;
-        Ok(Request {
+        Ok(MappingRequest {
             catalog: &region.catalog,
-            client: region.client.acting_as(Actor::authorized(&call.access_key)),
+            client: region
+                .client
+                .acting_as(CallerIdentity::authorized(&call.access_key)),
             input: &parsed.input,
         })
     }
 }
 
-quorate_wire::into_service!(MappingService);
+quorate_wire::into_service!(EventSourceMappingService);
 
-impl Api for MappingService {
+impl FrameworkApi for EventSourceMappingService {
     const SIGNING_NAME: &'static str = "lambda";
-    const FORMAT: Format = Format::Rest;
-    const CODES: Codes = Codes {
+    const FORMAT: ApiFormat = ApiFormat::Rest;
+    const CODES: ErrorCodeTable = ErrorCodeTable {
         not_found: absent("ResourceNotFoundException"),
         conflict: (http::StatusCode::CONFLICT, "ResourceConflictException"),
         not_offered: bad("ServiceNotOffered"),
-        ..Codes::with_invalid("InvalidParameterValueException")
+        ..ErrorCodeTable::with_invalid("InvalidParameterValueException")
     };
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
+    fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
         let (path, query) = call.target.split_once('?').unwrap_or((&call.target, ""));
         let found = LAMBDA_ROUTES
             .iter()
@@ -71,12 +78,12 @@ impl Api for MappingService {
                     .then_some((operation, name, rest))
             });
         let (operation, name, rest) = found.ok_or_else(|| {
-            Refusal::NotOffered("the service lambda, except for event source mappings".into())
+            ApiCallError::NotOffered("the service lambda, except for event source mappings".into())
         })?;
         let mut members = if call.body.is_empty() {
             Map::new()
         } else {
-            Format::Json.decode(call)?.1
+            ApiFormat::Json.decode(call)?.1
         };
         let (keys, others): (Vec<_>, _) =
             form_urlencoded::parse(query.as_bytes()).partition(|(name, _)| name == "tagKeys");
@@ -100,30 +107,36 @@ impl Api for MappingService {
         Ok(((*operation).to_owned(), members))
     }
 
-    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
+    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
         let Ok(request) = self.read(parsed) else {
-            return Side::There;
+            return LocalOrUpstream::There;
         };
         match parsed.input.event_source_arn.non_empty() {
-            Some(arn) if arn.starts_with("arn:aws:dynamodb:") => Side::Here,
+            Some(arn) if arn.starts_with("arn:aws:dynamodb:") => LocalOrUpstream::Here,
             None if parsed.operation == Op::ListEventSourceMappings
                 && parsed.input.marker.get().is_none() =>
             {
-                Side::Both("EventSourceMappings")
+                LocalOrUpstream::Both("EventSourceMappings")
             }
-            None if request.is_own() => Side::Here,
-            _ => Side::There,
+            None if request.is_own() => LocalOrUpstream::Here,
+            _ => LocalOrUpstream::There,
         }
     }
 
-    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+    async fn permissions(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.read(parsed)?.needs(parsed.operation).await
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
         let request = self.read(parsed)?;
         retry(|| request.dispatch(parsed.operation))
             .await
-            .map(Output::Json)
+            .map(OperationOutput::Json)
     }
 }

@@ -2,12 +2,12 @@
 
 use std::ops::RangeInclusive;
 
-use quorate_wire::frame::{Member, Refusal, date, require};
+use quorate_wire::frame::{ApiCallError, Member, date, require};
 use serde_json::{Value, json};
 
 use super::model::Input;
 use crate::filter::is_valid;
-use crate::model::Mapping;
+use crate::model::EventSourceMapping;
 
 const FILTERS_MAX: usize = 10;
 const PATTERN_BYTES_MAX: usize = 4_096;
@@ -35,7 +35,7 @@ fn patterns(criteria: &Value) -> Option<Vec<String>> {
     }
 }
 
-pub(super) fn apply(input: &Input, mapping: &mut Mapping) -> Result<(), Refusal> {
+pub(super) fn apply(input: &Input, mapping: &mut EventSourceMapping) -> Result<(), ApiCallError> {
     let limit = |member: &Member<i64>, range: RangeInclusive<u64>, before| match member.get() {
         None => Ok(before),
         Some(-1) => Ok(None),
@@ -79,7 +79,7 @@ pub(super) fn apply(input: &Input, mapping: &mut Mapping) -> Result<(), Refusal>
     }
     if let Some(criteria) = input.filter_criteria.get() {
         mapping.filters = patterns(criteria)
-            .ok_or_else(|| Refusal::Invalid("Invalid filter pattern definition.".into()))?;
+            .ok_or_else(|| ApiCallError::Invalid("Invalid filter pattern definition.".into()))?;
     }
     if let Some(config) = input.destination_config.get() {
         mapping.on_failure = config["OnFailure"]["Destination"]
@@ -97,7 +97,7 @@ pub(super) fn apply(input: &Input, mapping: &mut Mapping) -> Result<(), Refusal>
     Ok(())
 }
 
-pub(super) fn mapping_view(mapping: &Mapping) -> Value {
+pub(super) fn mapping_view(mapping: &EventSourceMapping) -> Value {
     let limit = |max: Option<u64>| max.map_or(-1, u64::cast_signed);
     let filters = Vec::from_iter(
         mapping

@@ -3,9 +3,9 @@
 use std::sync::OnceLock;
 
 use quorate_base::{AccountId, Arn};
-use quorate_control::{Catalog, CatalogError, Contested, Stored};
-use quorate_wire::access::Scope;
-use quorate_wire::service::Call;
+use quorate_control::{Catalog, CatalogError, MaybeConflict, StoredRecord};
+use quorate_wire::access::AllowedResources;
+use quorate_wire::service::VerifiedCall;
 
 use crate::api::error::ApiError;
 use crate::api::region::DynamoDbRegion;
@@ -13,20 +13,20 @@ use crate::model::{TableNumber, TableRecord};
 
 /// The context of one API request: its region, account and operation.
 #[derive(Clone, Copy)]
-pub(crate) struct Context<'a> {
+pub(crate) struct RequestContext<'a> {
     pub(crate) region: &'a DynamoDbRegion,
     pub(crate) account: &'a AccountId,
     /// The operation's name, as in `PutItem`.
     pub(crate) operation: &'a str,
     /// The HTTP call, with its headers and its access key.
-    pub(crate) call: &'a Call,
+    pub(crate) call: &'a VerifiedCall,
     /// The S3 objects that the caller may import; none if it may import all.
-    pub(crate) scope: Option<&'a Scope>,
+    pub(crate) scope: Option<&'a AllowedResources>,
     /// The first table whose items the request accesses, for metrics.
     pub(crate) first_table: &'a OnceLock<TableNumber>,
 }
 
-impl Context<'_> {
+impl RequestContext<'_> {
     pub(crate) fn catalog(&self) -> &Catalog {
         &self.region.catalog
     }
@@ -79,46 +79,46 @@ impl Context<'_> {
     ///
     /// # Errors
     /// `ResourceNotFoundException` with the message that table operations use.
-    pub(crate) async fn table(&self, name: &str) -> Result<Stored<TableRecord>, ApiError> {
+    pub(crate) async fn table(&self, name: &str) -> Result<StoredRecord<TableRecord>, ApiError> {
         let read = self.catalog().read(name).await?;
         read.ok_or_else(|| ApiError::table_not_found(name))
     }
 }
 
 /// Why an attempt to change the catalog failed.
-pub(crate) enum Attempt {
+pub(crate) enum CatalogUpdateError {
     /// A write conflict, which is retried.
     Conflict(String),
     /// An error to return to the caller.
     Failed(ApiError),
 }
 
-impl From<ApiError> for Attempt {
-    fn from(error: ApiError) -> Attempt {
-        Attempt::Failed(error)
+impl From<ApiError> for CatalogUpdateError {
+    fn from(error: ApiError) -> CatalogUpdateError {
+        CatalogUpdateError::Failed(error)
     }
 }
 
-impl From<CatalogError> for Attempt {
-    fn from(error: CatalogError) -> Attempt {
+impl From<CatalogError> for CatalogUpdateError {
+    fn from(error: CatalogError) -> CatalogUpdateError {
         match error {
-            CatalogError::Conflict { key } => Attempt::Conflict(key),
-            other => Attempt::Failed(other.into()),
+            CatalogError::Conflict { key } => CatalogUpdateError::Conflict(key),
+            other => CatalogUpdateError::Failed(other.into()),
         }
     }
 }
 
-impl Contested for Attempt {
+impl MaybeConflict for CatalogUpdateError {
     fn is_conflict(&self) -> bool {
-        matches!(self, Attempt::Conflict(_))
+        matches!(self, CatalogUpdateError::Conflict(_))
     }
 }
 
-impl From<Attempt> for ApiError {
-    fn from(attempt: Attempt) -> ApiError {
+impl From<CatalogUpdateError> for ApiError {
+    fn from(attempt: CatalogUpdateError) -> ApiError {
         match attempt {
-            Attempt::Conflict(key) => CatalogError::Conflict { key }.into(),
-            Attempt::Failed(error) => error,
+            CatalogUpdateError::Conflict(key) => CatalogError::Conflict { key }.into(),
+            CatalogUpdateError::Failed(error) => error,
         }
     }
 }

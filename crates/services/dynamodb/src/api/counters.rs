@@ -72,12 +72,12 @@ pub const BOUNDS_US: [u64; 12] = [
 
 /// Each API operation's request counts and latencies since the process started.
 #[derive(Debug)]
-pub struct Counters {
-    operations: Vec<Operation>,
+pub struct ApiCallCounters {
+    operations: Vec<OperationCounters>,
 }
 
 #[derive(Debug, Default)]
-struct Operation {
+struct OperationCounters {
     statuses: [AtomicU64; STATUSES.len()],
     /// Calls in each bucket of the histogram; the last one has no upper bound.
     buckets: [AtomicU64; BOUNDS_US.len() + 1],
@@ -86,7 +86,7 @@ struct Operation {
 
 /// A snapshot of one operation's counters.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Counts {
+pub struct OperationCountsSnapshot {
     /// The name of the DynamoDB operation that is counted.
     pub operation: &'static str,
     /// Answers by class of status, as in `2xx`.
@@ -99,15 +99,18 @@ pub struct Counts {
     pub sum_us: u64,
 }
 
-impl Default for Counters {
-    fn default() -> Counters {
-        Counters {
-            operations: OPERATIONS.iter().map(|_| Operation::default()).collect(),
+impl Default for ApiCallCounters {
+    fn default() -> ApiCallCounters {
+        ApiCallCounters {
+            operations: OPERATIONS
+                .iter()
+                .map(|_| OperationCounters::default())
+                .collect(),
         }
     }
 }
 
-impl Counters {
+impl ApiCallCounters {
     /// Counts one API response, with its status and latency.
     pub(crate) fn note(&self, operation: Option<&str>, status: StatusCode, took: Duration) {
         let at = OPERATIONS
@@ -129,7 +132,7 @@ impl Counters {
 
     /// The counters of each API operation that has been called.
     #[must_use]
-    pub fn counts(&self) -> Vec<Counts> {
+    pub fn counts(&self) -> Vec<OperationCountsSnapshot> {
         let all = OPERATIONS.iter().zip(&self.operations);
         all.map(|(operation, held)| held.counts(operation))
             .filter(|counts| counts.count > 0)
@@ -137,8 +140,8 @@ impl Counters {
     }
 }
 
-impl Operation {
-    fn counts(&self, operation: &'static str) -> Counts {
+impl OperationCounters {
+    fn counts(&self, operation: &'static str) -> OperationCountsSnapshot {
         let mut count = 0;
         let mut within = Vec::with_capacity(BOUNDS_US.len());
         for (at, bucket) in self.buckets.iter().enumerate() {
@@ -146,7 +149,7 @@ impl Operation {
             within.extend(BOUNDS_US.get(at).map(|bound| (*bound, count)));
         }
         let statuses = STATUSES.iter().zip(&self.statuses);
-        Counts {
+        OperationCountsSnapshot {
             operation,
             statuses: statuses
                 .map(|(name, held)| (*name, held.load(Ordering::Relaxed)))
@@ -165,7 +168,7 @@ mod tests {
 
     #[test]
     fn answers_are_counted_by_operation_status_and_time() {
-        let counters = Counters::default();
+        let counters = ApiCallCounters::default();
         let note = |name, status, us| {
             counters.note(Some(name), status, Duration::from_micros(us));
         };

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::{items, partiql, tables};
 
 /// Runs the operation and returns the answer's body.
 pub(crate) async fn dispatch(
     operation: &str,
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     body: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
     if let Some(answer) = items::dispatch(operation, context, body).await {

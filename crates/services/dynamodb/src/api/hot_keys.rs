@@ -9,7 +9,7 @@ use base64::prelude::BASE64_STANDARD;
 use quorate_control::{CatalogError, View};
 use quorate_dynamo_lang::AttributeValue;
 
-use crate::model::{IndexNumber, KeyRole, Ranking, TableNumber, TableRecord};
+use crate::model::{ContributorRanking, IndexNumber, KeyRole, TableNumber, TableRecord};
 
 /// The most keys tracked for one Contributor Insights rule. A key with more than 2 / `KEYS_MAX` of the total count is never
 /// evicted.
@@ -17,19 +17,19 @@ const KEYS_MAX: usize = 512;
 
 /// The item key that one request accesses, as Contributor Insights counts it for a table or GSI.
 #[derive(Debug)]
-pub(crate) struct Contributor {
+pub(crate) struct ContributorKey {
     table: TableNumber,
     pub(crate) index: IndexNumber,
-    keys: Vec<(Ranking, Vec<String>)>,
+    keys: Vec<(ContributorRanking, Vec<String>)>,
 }
 
-impl Contributor {
+impl ContributorKey {
     /// The key that a request counts for in Contributor Insights. A query has no sort key, and counts only for its partition key.
     pub(crate) fn of<'a>(
         table: &TableRecord,
         index: IndexNumber,
         value: impl Fn(&str) -> Option<&'a AttributeValue>,
-    ) -> Option<Contributor> {
+    ) -> Option<ContributorKey> {
         let setting = table.insights_of(index)?;
         let (.., schema) = table.key_spaces().find(|(number, ..)| *number == index)?;
         let part =
@@ -50,7 +50,7 @@ impl Contributor {
                 .chain(ranking.has_sort_key.then_some(KeyRole::Range));
             Some((ranking, roles.map(&part).collect::<Option<_>>()?))
         });
-        Some(Contributor {
+        Some(ContributorKey {
             table: table.number,
             index,
             keys: keys.collect(),
@@ -61,21 +61,21 @@ impl Contributor {
 /// The per-key counts of one Contributor Insights rule, in thousandths. It is a Misra-Gries frequent-items sketch that decrements
 /// by the median.
 #[derive(Debug, Default)]
-pub struct KeyCounts {
+pub struct ContributorKeyCounts {
     /// The total count of all keys, including evicted ones.
     pub total: u64,
-    counts: HashMap<Vec<String>, Count>,
+    counts: HashMap<Vec<String>, HotKeyCount>,
 }
 
 #[derive(Debug, Default)]
-struct Count {
+struct HotKeyCount {
     /// The key's exact count since it last entered the frequent-items sketch.
     exact: u64,
     /// The key's count minus the Misra-Gries decrements. It decides when the key is evicted from the sketch.
     credit: u64,
 }
 
-impl KeyCounts {
+impl ContributorKeyCounts {
     fn add(&mut self, key: Vec<String>, weight: u64) {
         self.total += weight;
         let count = self.counts.entry(key).or_default();
@@ -107,10 +107,12 @@ impl KeyCounts {
 
 /// One region's per-key counts for Contributor Insights, since they were last collected.
 #[derive(Debug, Default)]
-pub struct HotKeys(Mutex<HashMap<(TableNumber, IndexNumber, Ranking), KeyCounts>>);
+pub struct HotKeys(
+    Mutex<HashMap<(TableNumber, IndexNumber, ContributorRanking), ContributorKeyCounts>>,
+);
 
 impl HotKeys {
-    pub(crate) fn count(&self, by: Contributor, is_throttled: bool, thousandths: u64) {
+    pub(crate) fn count(&self, by: ContributorKey, is_throttled: bool, thousandths: u64) {
         let mut rules = self.0.lock().expect("no holder panics");
         for (ranking, key) in by
             .keys
@@ -128,7 +130,7 @@ impl HotKeys {
     ///
     /// # Errors
     /// A table's record cannot be read.
-    pub fn take(&self, view: &View) -> Result<Vec<(String, KeyCounts)>, CatalogError> {
+    pub fn take(&self, view: &View) -> Result<Vec<(String, ContributorKeyCounts)>, CatalogError> {
         let mut rules = std::mem::take(&mut *self.0.lock().expect("no holder panics"));
         let mut named = Vec::new();
         for table in view.table::<TableRecord>()?.iter() {
@@ -150,7 +152,7 @@ mod tests {
 
     #[test]
     fn a_key_that_becomes_hot_late_is_found_among_many() {
-        let mut counts = KeyCounts::default();
+        let mut counts = ContributorKeyCounts::default();
         for number in 0..100_000 {
             counts.add(vec![number.to_string()], if number < 400 { 20 } else { 1 });
             if number >= 50_000 && number % 50 == 0 {

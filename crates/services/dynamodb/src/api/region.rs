@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use quorate_base::RegionName;
-use quorate_control::{Catalog, Links, View};
+use quorate_control::{Catalog, RegionLinks, View};
 
-use crate::api::figures::TableFigures;
-use crate::api::usage::Usage;
-use crate::routing::PartitionCalls;
-use crate::throttle::Limits;
+use crate::api::table_statistics::TableStatsSource;
+use crate::api::usage_metrics::UsageMetrics;
+use crate::routing::PartitionClient;
+use crate::throttle::ThroughputLimiter;
 
 /// The API's dependencies in one region.
 pub struct DynamoDbRegion {
@@ -17,15 +17,15 @@ pub struct DynamoDbRegion {
     /// The region's catalog.
     pub catalog: Catalog,
     /// The RPC client for the region's partitions.
-    pub calls: Arc<PartitionCalls>,
+    pub calls: Arc<PartitionClient>,
     /// The RPC links to other regions.
-    pub links: Arc<Links>,
+    pub links: Arc<RegionLinks>,
     /// The source of the item counts and sizes of the region's tables.
-    pub figures: Arc<dyn TableFigures>,
+    pub figures: Arc<dyn TableStatsSource>,
     /// The throttling state of the region's tables.
-    pub limits: Limits,
+    pub limits: ThroughputLimiter,
     /// The region's CloudWatch metrics.
-    pub usage: Arc<Usage>,
+    pub usage: Arc<UsageMetrics>,
     /// Whether auto scaling manages the write capacity of a table, or of its index with this name.
     pub scales_writes: fn(&View, &str, Option<&str>) -> bool,
     /// Returns why delivery from this internal stream to Kinesis fails. None if no Kinesis endpoint is configured for forwarding.

@@ -8,21 +8,23 @@ use bytes::Bytes;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, Response, StatusCode};
 use quorate_base::RegionName;
-use quorate_wire::access::Scope;
-use quorate_wire::access::{Depth, Need, Needs, Operation, target_operation};
+use quorate_wire::access::AllowedResources;
+use quorate_wire::access::{
+    ApiOperation, ContextDepth, RequiredPermission, RequiredPermissions, target_operation,
+};
 use quorate_wire::error::FrontDoorError;
 use quorate_wire::model::Operations;
-use quorate_wire::service::{Answer, Call, Service};
+use quorate_wire::service::{ApiResponseFuture, AwsService, VerifiedCall};
 use serde_json::json;
 
-use crate::api::context::Context;
-use crate::api::counters::Counters;
+use crate::api::context::RequestContext;
+use crate::api::counters::ApiCallCounters;
 use crate::api::dispatch::dispatch;
 use crate::api::encoding::{pack, unpack};
 use crate::api::error::ApiError;
 use crate::api::model::Op;
-use crate::api::namespace::{Namespace, table_prefix};
 use crate::api::region::DynamoDbRegion;
+use crate::api::test_namespace::{TableNamespace, table_prefix};
 use crate::api::{permissions, streams};
 use crate::model::TableNumber;
 
@@ -34,7 +36,7 @@ static TARGET: http::HeaderName = http::HeaderName::from_static("x-amz-target");
 /// DynamoDB, in all regions that this gateway serves.
 pub struct DynamoDbService {
     regions: BTreeMap<RegionName, DynamoDbRegion>,
-    counters: Arc<Counters>,
+    counters: Arc<ApiCallCounters>,
 }
 
 impl DynamoDbService {
@@ -53,15 +55,15 @@ impl DynamoDbService {
 
     /// Counters of calls by operation and status.
     #[must_use]
-    pub fn counters(&self) -> Arc<Counters> {
+    pub fn counters(&self) -> Arc<ApiCallCounters> {
         self.counters.clone()
     }
 
     fn context<'a>(
         &'a self,
-        call: &'a Call,
+        call: &'a VerifiedCall,
         first_table: &'a OnceLock<TableNumber>,
-    ) -> Result<Context<'a>, ApiError> {
+    ) -> Result<RequestContext<'a>, ApiError> {
         let region = self.regions.get(&call.region).ok_or_else(|| {
             let served: Vec<&str> = self.regions.keys().map(RegionName::as_str).collect();
             ApiError::validation(format!(
@@ -72,7 +74,7 @@ impl DynamoDbService {
         })?;
 
         let operation = operation(call).ok_or_else(ApiError::unknown_operation)?;
-        Ok(Context {
+        Ok(RequestContext {
             region,
             account: &call.account,
             operation,
@@ -82,14 +84,18 @@ impl DynamoDbService {
         })
     }
 
-    fn needs_of(&self, call: &Call, depth: Depth) -> Result<Vec<Need>, ApiError> {
+    fn needs_of(
+        &self,
+        call: &VerifiedCall,
+        depth: ContextDepth,
+    ) -> Result<Vec<RequiredPermission>, ApiError> {
         let first_table = OnceLock::new();
         let context = self.context(call, &first_table)?;
         let body = unpack(&call.headers, &call.body)?;
         permissions::needs(&context, &body, depth)
     }
 
-    fn serve(&self, call: Call, scope: Option<Scope>) -> Answer<'_> {
+    fn serve(&self, call: VerifiedCall, scope: Option<AllowedResources>) -> ApiResponseFuture<'_> {
         Box::pin(async move {
             let began = Instant::now();
             let response = match self.answer(&call, scope.as_ref()).await {
@@ -108,15 +114,19 @@ impl DynamoDbService {
         })
     }
 
-    async fn answer(&self, call: &Call, scope: Option<&Scope>) -> Result<Vec<u8>, ApiError> {
+    async fn answer(
+        &self,
+        call: &VerifiedCall,
+        scope: Option<&AllowedResources>,
+    ) -> Result<Vec<u8>, ApiError> {
         let first_table = OnceLock::new();
-        let context = Context {
+        let context = RequestContext {
             scope,
             ..self.context(call, &first_table)?
         };
         let body = unpack(&call.headers, &call.body)?;
         if context.region.tables_per_key
-            && let Some(namespace) = table_prefix(&call.access_key).map(Namespace)
+            && let Some(namespace) = table_prefix(&call.access_key).map(TableNamespace)
         {
             let body = namespace.request(context.operation, body);
             return namespace.answer(context.operation, Box::pin(perform(&context, &body)).await);
@@ -125,7 +135,7 @@ impl DynamoDbService {
     }
 }
 
-async fn perform(context: &Context<'_>, body: &Bytes) -> Result<Vec<u8>, ApiError> {
+async fn perform(context: &RequestContext<'_>, body: &Bytes) -> Result<Vec<u8>, ApiError> {
     if context
         .call
         .headers
@@ -146,7 +156,7 @@ async fn perform(context: &Context<'_>, body: &Bytes) -> Result<Vec<u8>, ApiErro
 }
 
 /// The operation's name.
-fn operation(call: &Call) -> Option<&str> {
+fn operation(call: &VerifiedCall) -> Option<&str> {
     let target = str::from_utf8(call.headers.get(&TARGET)?.as_bytes()).ok()?;
     target
         .strip_prefix("DynamoDB_20120810.")
@@ -208,7 +218,7 @@ fn refuse(request_id: &str, error: &FrontDoorError) -> Response<Bytes> {
     respond(status, request_id, &HeaderMap::new(), body)
 }
 
-impl Service for DynamoDbService {
+impl AwsService for DynamoDbService {
     fn signing_name(&self) -> &'static str {
         "dynamodb"
     }
@@ -218,11 +228,11 @@ impl Service for DynamoDbService {
         target.is_some_and(|target| target.as_bytes().starts_with(b"DynamoDB"))
     }
 
-    fn operation(&self, call: &Call) -> Option<Operation> {
+    fn operation(&self, call: &VerifiedCall) -> Option<ApiOperation> {
         target_operation(call).map(Op::audited)
     }
 
-    fn needs<'a>(&'a self, call: &'a Call, depth: Depth) -> Needs<'a> {
+    fn needs<'a>(&'a self, call: &'a VerifiedCall, depth: ContextDepth) -> RequiredPermissions<'a> {
         let needs = self.needs_of(call, depth).map_err(|error| FrontDoorError {
             status: error.status,
             code: error.code,
@@ -231,11 +241,11 @@ impl Service for DynamoDbService {
         Box::pin(std::future::ready(needs))
     }
 
-    fn call(&self, call: Call) -> Answer<'_> {
+    fn call(&self, call: VerifiedCall) -> ApiResponseFuture<'_> {
         self.serve(call, None)
     }
 
-    fn call_within(&self, call: Call, scope: Scope) -> Answer<'_> {
+    fn call_within(&self, call: VerifiedCall, scope: AllowedResources) -> ApiResponseFuture<'_> {
         self.serve(call, Some(scope))
     }
 

@@ -9,32 +9,32 @@ use std::ops::Range;
 
 use quorate_archive::ArchiveError;
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn};
-use quorate_dynamo_store::{Change, Extent, PartitionId, Sequence};
+use quorate_control::{StoredRecord, Txn};
+use quorate_dynamo_store::{ChangeLogExtent, ChangeSequence, ItemChange, PartitionId};
 
-use crate::backups::error::JobError;
-use crate::backups::file::{FileReader, FileWriter};
+use crate::backups::error::BackupJobError;
+use crate::backups::file_format::{BackupFileReader, BackupFileWriter};
+use crate::backups::job_context::BackupJobContext;
 use crate::backups::records::{close, fix_point, is_read};
-use crate::backups::site::Site;
-use crate::messages::{Answer, ChangeOp, Op};
+use crate::messages::{ChangeLogOp, PartitionOp, PartitionResponse};
 use crate::model::{
-    Backup, BackupKind, BackupState, Base, Chain, IndexNumber, LogEnd, PartitionNumber,
-    TableRecord, TableStatus,
+    ArchivedLogEnd, Backup, BackupChain, BackupKind, BackupState, BaseBackup, IndexNumber,
+    PartitionNumber, TableRecord, TableStatus,
 };
-use crate::routing::{Destination, RouteError};
+use crate::routing::{PartitionAddress, RouteError};
 
 /// The size limit of one file of a base backup. A node's disk needs this much free space.
 const FILE_BYTES_MAX: u64 = 256 << 20;
 
 /// Runs a backup's next archiving or cleanup step, and stores any error in its record.
-pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
+pub(super) async fn step(site: &BackupJobContext, id: &str) -> Result<(), BackupJobError> {
     // Confirm that this region owns the backup archive before reading the backup's record. A region that was restored from
     // another's archive first closes this backup. Otherwise it would append to the original region's change log.
-    let confirmed = async { Ok::<_, JobError>(site.archive()?.owned().await?) }.await;
+    let confirmed = async { Ok::<_, BackupJobError>(site.archive()?.owned().await?) }.await;
     let Some(stored) = site.catalog.read::<Backup>(id).await? else {
         return Ok(());
     };
-    let mut archiver = Archiver { site, stored };
+    let mut archiver = BackupArchiver { site, stored };
     let done = match confirmed.map(|_| archiver.backup().state) {
         Ok(BackupState::Open) => archiver.go_on().await,
         Ok(BackupState::Whole) => archiver.expire().await,
@@ -49,17 +49,17 @@ pub(super) async fn step(site: &Site, id: &str) -> Result<(), JobError> {
     done
 }
 
-struct Archiver<'a> {
-    site: &'a Site,
-    stored: Stored<Backup>,
+struct BackupArchiver<'a> {
+    site: &'a BackupJobContext,
+    stored: StoredRecord<Backup>,
 }
 
-impl Archiver<'_> {
+impl BackupArchiver<'_> {
     fn backup(&self) -> &Backup {
         &self.stored.record
     }
 
-    async fn go_on(&mut self) -> Result<(), JobError> {
+    async fn go_on(&mut self) -> Result<(), BackupJobError> {
         self.settle_point().await?;
         let base = if self.needs_base() {
             Some(self.copy_items().await?)
@@ -68,7 +68,7 @@ impl Archiver<'_> {
         };
         let mut chain = self.backup().chain.clone();
         let extents = self.extend_log(&mut chain).await?;
-        chain.bases.extend(base.map(|base| Base {
+        chain.bases.extend(base.map(|base| BaseBackup {
             log: base.log.start..chain.log.end,
             ..base
         }));
@@ -79,7 +79,7 @@ impl Archiver<'_> {
             .iter()
             .filter(|extent| extent.log.kept(tap) != Some(extent.log.next))
         {
-            self.ask(extent.partition, ChangeOp::Release(tap, extent.log.next))
+            self.ask(extent.partition, ChangeLogOp::Release(tap, extent.log.next))
                 .await?;
         }
         if matches!(self.backup().kind, BackupKind::Continuous(_)) {
@@ -91,12 +91,12 @@ impl Archiver<'_> {
     }
 
     /// Fixes the backup's point in time. If the table is being deleted, first converts its continuous backup into a final backup.
-    async fn settle_point(&mut self) -> Result<(), JobError> {
+    async fn settle_point(&mut self) -> Result<(), BackupJobError> {
         let catalog = &self.site.catalog;
         let table = catalog
             .view()
             .read::<TableRecord>(&self.backup().table_name)?;
-        let table = table.ok_or(JobError::Overtaken)?.record;
+        let table = table.ok_or(BackupJobError::Overtaken)?.record;
         if table.status == TableStatus::Deleting
             && matches!(self.backup().kind, BackupKind::Continuous(_))
             && self.restores_latest().await?
@@ -117,7 +117,7 @@ impl Archiver<'_> {
     }
 
     /// Reads what a restore to the latest time needs, since that outlasts the table. At damage, a new base backup is due first.
-    async fn restores_latest(&mut self) -> Result<bool, JobError> {
+    async fn restores_latest(&mut self) -> Result<bool, BackupJobError> {
         let Some(last) = self.backup().chain.bases.last() else {
             return Ok(true);
         };
@@ -143,16 +143,19 @@ impl Archiver<'_> {
     }
 
     /// The table's items and bytes.
-    async fn measure(&self) -> Result<(u64, u64), JobError> {
+    async fn measure(&self) -> Result<(u64, u64), BackupJobError> {
         let calls = &self.site.calls;
         let route = calls
             .table(&self.backup().table_name)?
-            .ok_or(JobError::Overtaken)?;
+            .ok_or(BackupJobError::Overtaken)?;
         let mut items = 0;
         let mut bytes = 0;
         for partition in route.all(IndexNumber::TABLE) {
-            let Answer::Measured(measured) = calls
-                .repeat(&Destination::Partition(partition.number), Op::Measure)
+            let PartitionResponse::Measured(measured) = calls
+                .send_idempotent(
+                    &PartitionAddress::Partition(partition.number),
+                    PartitionOp::Measure,
+                )
                 .await?
             else {
                 return Err(RouteError::unexpected().into());
@@ -174,7 +177,7 @@ impl Archiver<'_> {
         })
     }
 
-    async fn copy_items(&mut self) -> Result<Base, JobError> {
+    async fn copy_items(&mut self) -> Result<BaseBackup, BackupJobError> {
         let mut chain = self.backup().chain.clone();
         chain.attempts += 1;
         self.note(&chain).await?;
@@ -187,7 +190,7 @@ impl Archiver<'_> {
             .await?;
         let latest = extents.iter().map(|extent| extent.log.clock_ms).max();
         let from = UnixMillis(latest.filter(|_| chain.log.end > 0).unwrap_or(0));
-        let mut base = Base {
+        let mut base = BaseBackup {
             attempt: chain.attempts,
             files: 0,
             items: 0,
@@ -197,22 +200,22 @@ impl Archiver<'_> {
         };
         let mut next = Some(0_u64.to_be_bytes().to_vec());
         while next.is_some() {
-            let mut file = FileWriter::begin(site, &LogEnd::default())?;
+            let mut file = BackupFileWriter::begin(site, &ArchivedLogEnd::default())?;
             let full_at = base.bytes + FILE_BYTES_MAX;
             while let Some(row) = next.take_if(|_| base.bytes < full_at) {
                 let position = row
                     .first_chunk()
                     .map_or(0, |first| u64::from_be_bytes(*first));
-                let to = Destination::within(&backup.table_name, &backup.table, position);
-                let Answer::Copied(items, row) = site
+                let to = PartitionAddress::within(&backup.table_name, &backup.table, position);
+                let PartitionResponse::Copied(items, row) = site
                     .calls
-                    .repeat(&to, Op::Changes(ChangeOp::Copy(row)))
+                    .send_idempotent(&to, PartitionOp::Changes(ChangeLogOp::Copy(row)))
                     .await?
                 else {
                     return Err(RouteError::unexpected().into());
                 };
                 base.items += items.len() as u64;
-                base.bytes += items.iter().map(Change::bytes).sum::<usize>() as u64;
+                base.bytes += items.iter().map(ItemChange::bytes).sum::<usize>() as u64;
                 file.add(&items)?;
                 next = row;
             }
@@ -224,7 +227,10 @@ impl Archiver<'_> {
     }
 
     /// Archives all changes up to now, and returns the extent of each partition's change log.
-    async fn extend_log(&self, chain: &mut Chain) -> Result<Vec<Extent>, JobError> {
+    async fn extend_log(
+        &self,
+        chain: &mut BackupChain,
+    ) -> Result<Vec<ChangeLogExtent>, BackupJobError> {
         let site = self.site;
         let backup = self.backup();
         loop {
@@ -237,7 +243,7 @@ impl Archiver<'_> {
                 .map(|extent| extent.settled_ms)
                 .min()
                 .unwrap_or(0);
-            let end = LogEnd {
+            let end = ArchivedLogEnd {
                 places: extents
                     .iter()
                     .map(|extent| (extent.partition, extent.log.next))
@@ -245,7 +251,7 @@ impl Archiver<'_> {
                 settled_ms: settled_ms.max(chain.end.settled_ms),
             };
             if end.places != chain.end.places {
-                let mut file = FileWriter::begin(site, &end)?;
+                let mut file = BackupFileWriter::begin(site, &end)?;
                 for extent in &extents {
                     let known = chain
                         .end
@@ -255,7 +261,7 @@ impl Archiver<'_> {
                     let from = known.map(|(_, at)| *at).or(extent.log.kept(backup.tap));
                     self.copy_changes(
                         extent.partition,
-                        from.ok_or(JobError::Overtaken)?..extent.log.next,
+                        from.ok_or(BackupJobError::Overtaken)?..extent.log.next,
                         &mut file,
                     )
                     .await?;
@@ -265,8 +271,8 @@ impl Archiver<'_> {
                 match file.store(site, &name).await {
                     // An earlier attempt stored this file of the backup's change log, but died before updating the catalog. That
                     // file begins at the same log positions as ours, so keep it and continue from its end.
-                    Err(JobError::Archive(ArchiveError::AlreadyThere { .. })) => {
-                        chain.end = FileReader::fetch(site, None, &name).await?.end;
+                    Err(BackupJobError::Archive(ArchiveError::AlreadyThere { .. })) => {
+                        chain.end = BackupFileReader::fetch(site, None, &name).await?.end;
                         continue;
                     }
                     stored => stored?,
@@ -280,13 +286,14 @@ impl Archiver<'_> {
     async fn copy_changes(
         &self,
         of: PartitionId,
-        mut range: Range<Sequence>,
-        file: &mut FileWriter,
-    ) -> Result<(), JobError> {
+        mut range: Range<ChangeSequence>,
+        file: &mut BackupFileWriter,
+    ) -> Result<(), BackupJobError> {
         while !range.is_empty() {
-            let Answer::Changes(Some(page)) = self.ask(of, ChangeOp::Page(range.clone())).await?
+            let PartitionResponse::Changes(Some(page)) =
+                self.ask(of, ChangeLogOp::Page(range.clone())).await?
             else {
-                return Err(JobError::Overtaken);
+                return Err(BackupJobError::Overtaken);
             };
             file.add(
                 &page
@@ -300,19 +307,26 @@ impl Archiver<'_> {
         Ok(())
     }
 
-    async fn ask(&self, partition: PartitionId, op: ChangeOp) -> Result<Answer, RouteError> {
-        let to = Destination::Partition(PartitionNumber(partition.0));
-        self.site.calls.repeat(&to, Op::Changes(op)).await
+    async fn ask(
+        &self,
+        partition: PartitionId,
+        op: ChangeLogOp,
+    ) -> Result<PartitionResponse, RouteError> {
+        let to = PartitionAddress::Partition(PartitionNumber(partition.0));
+        self.site
+            .calls
+            .send_idempotent(&to, PartitionOp::Changes(op))
+            .await
     }
 
     /// Stores the backup's list of base backups and log files in the catalog, unless another job has changed it. Requests may
     /// have changed the rest of the record.
-    async fn note(&mut self, chain: &Chain) -> Result<(), JobError> {
+    async fn note(&mut self, chain: &BackupChain) -> Result<(), BackupJobError> {
         let before = self.backup().chain.clone();
         let read = self.site.catalog.read::<Backup>(&self.stored.id).await?;
         let read = read
             .filter(|read| read.record.chain == before && read.record.state == BackupState::Open);
-        self.stored = read.ok_or(JobError::Overtaken)?;
+        self.stored = read.ok_or(BackupJobError::Overtaken)?;
         let trouble = self
             .backup()
             .trouble
@@ -326,7 +340,7 @@ impl Archiver<'_> {
         .await
     }
 
-    async fn replace(&mut self, record: Backup) -> Result<(), JobError> {
+    async fn replace(&mut self, record: Backup) -> Result<(), BackupJobError> {
         self.stored.revision = self
             .site
             .catalog
@@ -336,7 +350,7 @@ impl Archiver<'_> {
         Ok(())
     }
 
-    async fn forget_old(&mut self) -> Result<(), JobError> {
+    async fn forget_old(&mut self) -> Result<(), BackupJobError> {
         let (earliest, _) = self.backup().window(UnixMillis::now());
         let mut chain = self.backup().chain.since(earliest);
         let old = chain.log.start..chain.bases.first().map_or(0, |base| base.log.start);
@@ -355,7 +369,7 @@ impl Archiver<'_> {
     }
 
     /// Removes the files of base backup attempts numbered below `before`, except those that the backup still uses.
-    async fn remove_bases(&self, before: u64) -> Result<(), JobError> {
+    async fn remove_bases(&self, before: u64) -> Result<(), BackupJobError> {
         let archive = self.site.archive()?;
         let backup = self.backup();
         for name in archive.list(Some(&backup.object("base")?)).await? {
@@ -375,7 +389,7 @@ impl Archiver<'_> {
 
     /// Removes a backup's archived change log files by number, without listing them. 35 days have more files than one listing
     /// returns.
-    async fn remove_log(&self, files: Range<u64>) -> Result<(), JobError> {
+    async fn remove_log(&self, files: Range<u64>) -> Result<(), BackupJobError> {
         for number in files {
             self.site
                 .archive()?
@@ -385,11 +399,11 @@ impl Archiver<'_> {
         Ok(())
     }
 
-    fn is_read(&self) -> Result<bool, JobError> {
+    fn is_read(&self) -> Result<bool, BackupJobError> {
         Ok(is_read(self.site.catalog.view(), &self.stored.id)?)
     }
 
-    async fn expire(&self) -> Result<(), JobError> {
+    async fn expire(&self) -> Result<(), BackupJobError> {
         if self
             .backup()
             .expires_at()
@@ -400,7 +414,7 @@ impl Archiver<'_> {
         Ok(())
     }
 
-    async fn remove(&self) -> Result<(), JobError> {
+    async fn remove(&self) -> Result<(), BackupJobError> {
         if self.is_read()? {
             return Ok(());
         }

@@ -7,7 +7,7 @@ use quorate_dynamo_store::StoreError;
 use crate::routing::RouteError;
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum JobError {
+pub(super) enum BackupJobError {
     #[error(transparent)]
     Archive(#[from] ArchiveError),
     #[error(transparent)]
@@ -34,17 +34,17 @@ pub(super) enum JobError {
     Denied,
 }
 
-impl JobError {
+impl BackupJobError {
     /// Whether the error is transient, so that a retry may succeed.
-    pub(super) fn passes(&self) -> bool {
-        matches!(self, JobError::Neighbour(error) if !error.is_final())
+    pub(super) fn is_transient(&self) -> bool {
+        matches!(self, BackupJobError::Neighbour(error) if !error.is_final())
             || matches!(
                 self,
-                JobError::Catalog(_)
-                    | JobError::Route(_)
-                    | JobError::NoQuorum(_)
-                    | JobError::Overtaken
-                    | JobError::Archive(ArchiveError::Unreachable { .. })
+                BackupJobError::Catalog(_)
+                    | BackupJobError::Route(_)
+                    | BackupJobError::NoQuorum(_)
+                    | BackupJobError::Overtaken
+                    | BackupJobError::Archive(ArchiveError::Unreachable { .. })
             )
     }
 }

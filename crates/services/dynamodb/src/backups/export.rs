@@ -13,29 +13,29 @@ use serde_json::{Value, json};
 use quorate_archive::Bucket;
 use quorate_base::UnixMillis;
 use quorate_dynamo_lang::{AttributeValue, Item, KeySchema, Number, item_bytes};
-use quorate_dynamo_store::Change;
+use quorate_dynamo_store::ItemChange;
 
-use crate::backups::error::JobError;
+use crate::backups::error::BackupJobError;
+use crate::backups::job_context::BackupJobContext;
 use crate::backups::reader::BackupReader;
-use crate::backups::site::Site;
-use crate::model::{Export, Tally, Transfer};
+use crate::model::{Export, ExportImportJob, ExportImportTotals};
 
 /// The size limit of one export file, whose lines are held in memory.
 const FILE_BYTES_MAX: usize = 32 << 20;
 
 pub(super) async fn export(
-    site: &Site,
+    site: &BackupJobContext,
     id: &str,
-    transfer: &Transfer,
+    transfer: &ExportImportJob,
     export: &Export,
-) -> Result<Tally, JobError> {
+) -> Result<ExportImportTotals, BackupJobError> {
     let bucket = site.archive()?.bucket(&transfer.place.bucket)?;
     bucket
         .put(&transfer.key(&format!("{id}/_started")), Vec::new())
         .await?;
     let reader = BackupReader::open(site, &export.of).await?;
     let schema = reader.backup.table.schema();
-    let mut files = Files {
+    let mut files = ExportFileWriter {
         bucket,
         id,
         transfer,
@@ -44,9 +44,9 @@ pub(super) async fn export(
         lines: Vec::new(),
         count: 0,
         listed: Vec::new(),
-        tally: Tally::default(),
+        tally: ExportImportTotals::default(),
     };
-    let add = async |change: Change| files.add(&change).await;
+    let add = async |change: ItemChange| files.add(&change).await;
     match export.increment {
         Some(increment) => reader.changes(increment.from, add).await?,
         None => reader.items(add).await?,
@@ -61,10 +61,10 @@ pub(super) async fn export(
     Ok(files.tally)
 }
 
-struct Files<'a> {
+struct ExportFileWriter<'a> {
     bucket: Bucket,
     id: &'a str,
-    transfer: &'a Transfer,
+    transfer: &'a ExportImportJob,
     export: &'a Export,
     schema: KeySchema,
     /// The buffered lines of the export file being written. The next field counts them.
@@ -72,11 +72,11 @@ struct Files<'a> {
     count: u64,
     /// The manifest line of each file that has already been written.
     listed: Vec<String>,
-    tally: Tally,
+    tally: ExportImportTotals,
 }
 
-impl Files<'_> {
-    async fn add(&mut self, change: &Change) -> Result<(), JobError> {
+impl ExportFileWriter<'_> {
+    async fn add(&mut self, change: &ItemChange) -> Result<(), BackupJobError> {
         if self.lines.len() >= FILE_BYTES_MAX {
             self.end_file().await?;
         }
@@ -116,7 +116,7 @@ impl Files<'_> {
         Ok(())
     }
 
-    async fn end_file(&mut self) -> Result<(), JobError> {
+    async fn end_file(&mut self) -> Result<(), BackupJobError> {
         let mut packed = GzEncoder::new(Vec::new(), flate2::Compression::fast());
         packed.write_all(&self.lines)?;
         let packed = packed.finish()?;
@@ -137,7 +137,7 @@ impl Files<'_> {
         Ok(())
     }
 
-    async fn put_manifest(&self, name: &str, text: String) -> Result<(), JobError> {
+    async fn put_manifest(&self, name: &str, text: String) -> Result<(), BackupJobError> {
         for (ending, text) in [("md5", STANDARD.encode(Md5::digest(&text))), ("json", text)] {
             self.bucket
                 .put(

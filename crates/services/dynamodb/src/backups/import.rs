@@ -6,10 +6,10 @@ use quorate_archive::Bucket;
 use quorate_dynamo_files::read_items;
 use quorate_dynamo_lang::item_bytes;
 
-use crate::backups::error::JobError;
-use crate::backups::fill::Fill;
-use crate::backups::site::Site;
-use crate::model::{Import, Tally, Transfer};
+use crate::backups::error::BackupJobError;
+use crate::backups::job_context::BackupJobContext;
+use crate::backups::table_fill::NewTableLoader;
+use crate::model::{ExportImportJob, ExportImportTotals, Import};
 
 /// Where the logs of imports lie in their bucket. They are never imported.
 const LOGS: &str = "AWSDynamoDB/import-logs/";
@@ -18,11 +18,11 @@ const LOGGED_MAX: u64 = 10_000;
 const MESSAGE_CHARS_MAX: usize = 500;
 
 pub(super) async fn import(
-    site: &Site,
+    site: &BackupJobContext,
     id: &str,
-    transfer: &Transfer,
+    transfer: &ExportImportJob,
     import: &Import,
-) -> Result<Tally, JobError> {
+) -> Result<ExportImportTotals, BackupJobError> {
     let place = &transfer.place;
     let bucket = site.archive()?.bucket(&place.bucket)?;
     let prefix = place.prefix.as_deref().unwrap_or_default();
@@ -36,16 +36,16 @@ pub(super) async fn import(
         .as_ref()
         .is_some_and(|scope| !arns.all(|arn| scope.admits(&arn)))
     {
-        return Err(JobError::Denied);
+        return Err(BackupJobError::Denied);
     }
-    let mut log = ImportLog::default();
+    let mut log = ImportErrorLog::default();
     let typed: Vec<_> = import
         .table
         .attributes
         .iter()
         .map(|key| (key.name.clone(), key.scalar))
         .collect();
-    let mut fill = Fill::begin(site, &import.table_name, &import.table.table_id).await?;
+    let mut fill = NewTableLoader::begin(site, &import.table_name, &import.table.table_id).await?;
     for key in &keys {
         let file = bucket.fetch(key, &site.scratch).await?;
         for (line, item) in read_items(file, import.compression, &import.format, &typed)? {
@@ -70,12 +70,12 @@ pub(super) async fn import(
 }
 
 #[derive(Default)]
-struct ImportLog {
+struct ImportErrorLog {
     lines: String,
-    tally: Tally,
+    tally: ExportImportTotals,
 }
 
-impl ImportLog {
+impl ImportErrorLog {
     fn note(&mut self, key: &str, line: u64, why: &str) {
         self.tally.skipped += 1;
         if self.tally.skipped <= LOGGED_MAX {
@@ -84,7 +84,7 @@ impl ImportLog {
         }
     }
 
-    async fn store(mut self, bucket: &Bucket, key: &str) -> Tally {
+    async fn store(mut self, bucket: &Bucket, key: &str) -> ExportImportTotals {
         let Some(first) = self.lines.lines().next().map(str::to_owned) else {
             return self.tally;
         };

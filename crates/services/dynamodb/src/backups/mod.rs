@@ -4,22 +4,22 @@
 //! leader. Must not know what a request looked like.
 
 mod archiver;
+mod bulk_load;
+pub(crate) mod cross_region;
 mod error;
 mod export;
-pub(crate) mod far;
-mod file;
-mod fill;
+mod export_import;
+mod file_format;
 mod import;
-mod loader;
-mod new_index;
+mod index_bulk_load;
+mod job_context;
+mod raft_loader;
 mod reader;
 mod records;
 mod restore;
-mod run;
-mod seeding;
-mod site;
-mod transfer;
+mod scheduler;
+mod table_fill;
 
+pub use job_context::BackupJobContext;
 pub(crate) use records::{close, fix_point, is_read, present};
-pub use run::run_backups;
-pub use site::Site;
+pub use scheduler::run_backups;

@@ -3,20 +3,20 @@
 use tempfile::TempDir;
 
 use quorate_base::UnixMillis;
-use quorate_dynamo_store::{Change, NetChanges};
-use quorate_neighbours::Neighbour;
+use quorate_dynamo_store::{ItemChange, NetChanges};
+use quorate_neighbours::NeighbourRegion;
 
-use crate::backups::error::JobError;
-use crate::backups::file::FileReader;
-use crate::backups::site::Site;
-use crate::model::{Backup, BackupPoint, BackupState, Base};
+use crate::backups::error::BackupJobError;
+use crate::backups::file_format::BackupFileReader;
+use crate::backups::job_context::BackupJobContext;
+use crate::model::{Backup, BackupPoint, BackupState, BaseBackup};
 
 /// The polling interval for another region's backup.
 const ASK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
 
 pub(super) struct BackupReader<'a> {
-    site: &'a Site,
-    far: Option<Neighbour>,
+    site: &'a BackupJobContext,
+    far: Option<NeighbourRegion>,
     pub(super) backup: Backup,
     point_in_time: UnixMillis,
     changed: NetChanges,
@@ -26,17 +26,17 @@ pub(super) struct BackupReader<'a> {
 impl<'a> BackupReader<'a> {
     /// Opens a backup, waiting until the archive reaches the target time.
     pub(super) async fn open(
-        site: &'a Site,
+        site: &'a BackupJobContext,
         of: &BackupPoint,
-    ) -> Result<BackupReader<'a>, JobError> {
+    ) -> Result<BackupReader<'a>, BackupJobError> {
         let mut wakeup = site.catalog.view().subscribe();
         let far = of
             .region
             .as_ref()
-            .map(|region| Neighbour::new(&site.links, region));
+            .map(|region| NeighbourRegion::new(&site.links, region));
         let backup = loop {
             let backup: Option<Backup> = match &far {
-                Some(far) => far.ask(super::far::BACKUP, &of.backup).await?,
+                Some(far) => far.ask(super::cross_region::BACKUP, &of.backup).await?,
                 None => site
                     .catalog
                     .view()
@@ -48,10 +48,11 @@ impl<'a> BackupReader<'a> {
                 Some(backup) if backup.state == BackupState::Open && far.is_some() => {
                     tokio::time::sleep(ASK_EVERY).await
                 }
-                Some(backup) if backup.state == BackupState::Open => {
-                    wakeup.changed().await.map_err(|_| JobError::Overtaken)?
-                }
-                _ => return Err(JobError::NotCovered),
+                Some(backup) if backup.state == BackupState::Open => wakeup
+                    .changed()
+                    .await
+                    .map_err(|_| BackupJobError::Overtaken)?,
+                _ => return Err(BackupJobError::NotCovered),
             }
         };
         let folder = TempDir::new_in(&site.scratch)?;
@@ -71,8 +72,8 @@ impl<'a> BackupReader<'a> {
     /// or else by the old image of its first later change.
     pub(super) async fn items(
         &self,
-        mut each: impl AsyncFnMut(Change) -> Result<(), JobError>,
-    ) -> Result<(), JobError> {
+        mut each: impl AsyncFnMut(ItemChange) -> Result<(), BackupJobError>,
+    ) -> Result<(), BackupJobError> {
         let base = self.read_log(self.point_in_time, |mut change| {
             let old = change.old.take();
             if change.stamp_ms > self.point_in_time.0 {
@@ -89,7 +90,7 @@ impl<'a> BackupReader<'a> {
                 return Ok(None);
             }
             let name = self.backup.base_file(base.attempt, number)?;
-            FileReader::fetch(self.site, self.far.as_ref(), &name)
+            BackupFileReader::fetch(self.site, self.far.as_ref(), &name)
                 .await
                 .map(Some)
         };
@@ -105,9 +106,9 @@ impl<'a> BackupReader<'a> {
     /// Emits the items of a base backup's file that the change log does not mention.
     async fn unchanged(
         &self,
-        mut file: FileReader,
-        each: &mut impl AsyncFnMut(Change) -> Result<(), JobError>,
-    ) -> Result<(), JobError> {
+        mut file: BackupFileReader,
+        each: &mut impl AsyncFnMut(ItemChange) -> Result<(), BackupJobError>,
+    ) -> Result<(), BackupJobError> {
         while let Some(items) = file.next().await? {
             for item in items {
                 if !self.changed.has(&item)? {
@@ -122,9 +123,9 @@ impl<'a> BackupReader<'a> {
     pub(super) async fn changes(
         &self,
         from: UnixMillis,
-        each: impl AsyncFnMut(Change) -> Result<(), JobError>,
-    ) -> Result<(), JobError> {
-        let keep = |change: Change| {
+        each: impl AsyncFnMut(ItemChange) -> Result<(), BackupJobError>,
+    ) -> Result<(), BackupJobError> {
+        let keep = |change: ItemChange| {
             if (from.0..self.point_in_time.0).contains(&change.stamp_ms) {
                 self.changed.add(change)?;
             }
@@ -140,14 +141,17 @@ impl<'a> BackupReader<'a> {
     async fn read_log(
         &self,
         from: UnixMillis,
-        each: impl Fn(Change) -> Result<(), JobError>,
-    ) -> Result<&Base, JobError> {
+        each: impl Fn(ItemChange) -> Result<(), BackupJobError>,
+    ) -> Result<&BaseBackup, BackupJobError> {
         let chain = &self.backup.chain;
-        let base = chain.base_for(from).ok_or(JobError::NotCovered)?;
+        let base = chain.base_for(from).ok_or(BackupJobError::NotCovered)?;
         for number in base.log.start..chain.log.end {
-            let mut file =
-                FileReader::fetch(self.site, self.far.as_ref(), &self.backup.log_file(number)?)
-                    .await?;
+            let mut file = BackupFileReader::fetch(
+                self.site,
+                self.far.as_ref(),
+                &self.backup.log_file(number)?,
+            )
+            .await?;
             while let Some(changes) = file.next().await? {
                 changes.into_iter().try_for_each(&each)?;
             }
@@ -160,8 +164,8 @@ impl<'a> BackupReader<'a> {
 
     async fn hand_over(
         &self,
-        mut each: impl AsyncFnMut(Change) -> Result<(), JobError>,
-    ) -> Result<(), JobError> {
+        mut each: impl AsyncFnMut(ItemChange) -> Result<(), BackupJobError>,
+    ) -> Result<(), BackupJobError> {
         for change in self.changed.all() {
             let change = change?;
             if change.old.is_some() || change.new.is_some() {

@@ -1,15 +1,17 @@
 //! Updates of a backup's record, shared by API handlers and background jobs.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Catalog, CatalogError, Stored, Txn, View};
+use quorate_control::{Catalog, CatalogError, StoredRecord, Txn, View};
 
-use crate::model::{Backup, BackupState, Filling, TableRecord, Transfer, TransferKind};
-use crate::routing::{PartitionCalls, RouteError};
+use crate::model::{
+    Backup, BackupState, ExportImportJob, ExportOrImport, InitialItemsSource, TableRecord,
+};
+use crate::routing::{PartitionClient, RouteError};
 
 /// Chooses and records the point in time that a table's backup captures, unless the backup already has one.
 pub(crate) async fn fix_point(
     catalog: &Catalog,
-    calls: &PartitionCalls,
+    calls: &PartitionClient,
     backup: &Backup,
 ) -> Result<Backup, RouteError> {
     let point_in_time = calls.fix_point(&backup.table_name, &backup.table).await?;
@@ -24,7 +26,7 @@ pub(crate) async fn fix_point(
 /// A timestamp in a continuous backup that covers all of its table's acknowledged writes. A restore or export to it waits until the
 /// archived change log reaches it.
 pub(crate) async fn present(
-    calls: &PartitionCalls,
+    calls: &PartitionClient,
     table: &TableRecord,
     backup: &Backup,
 ) -> UnixMillis {
@@ -38,7 +40,7 @@ pub(crate) async fn present(
 /// Moves a backup to a state in which it no longer captures its table's changes.
 pub(crate) async fn close(
     catalog: &Catalog,
-    backup: &Stored<Backup>,
+    backup: &StoredRecord<Backup>,
     state: BackupState,
 ) -> Result<(), CatalogError> {
     let closed = Backup {
@@ -58,10 +60,10 @@ pub(crate) async fn close(
 /// Whether a restore or an export is reading a backup. Starting either one rewrites the backup's record. So the result holds as
 /// long as that record keeps the revision that it had before this call.
 pub(crate) fn is_read(view: &View, id: &str) -> Result<bool, CatalogError> {
-    let restores = |table: &Stored<TableRecord>| matches!(&table.record.filling, Some(Filling::Restore { from, .. }) if from.backup == id);
-    let exports = |Stored { record, .. }: &Stored<Transfer>| {
+    let restores = |table: &StoredRecord<TableRecord>| matches!(&table.record.filling, Some(InitialItemsSource::Restore { from, .. }) if from.backup == id);
+    let exports = |StoredRecord { record, .. }: &StoredRecord<ExportImportJob>| {
         record.ended.is_none()
-            && matches!(&record.way, TransferKind::Export(export) if export.of.backup == id)
+            && matches!(&record.way, ExportOrImport::Export(export) if export.of.backup == id)
     };
     Ok(view.list()?.iter().any(restores) || view.list()?.iter().any(exports))
 }

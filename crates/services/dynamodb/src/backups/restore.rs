@@ -4,13 +4,15 @@ use std::time::Duration;
 
 use quorate_base::UnixMillis;
 use quorate_control::{Txn, retry};
-use quorate_dynamo_store::Change;
+use quorate_dynamo_store::ItemChange;
 
-use crate::backups::error::JobError;
-use crate::backups::fill::Fill;
+use crate::backups::error::BackupJobError;
+use crate::backups::job_context::BackupJobContext;
 use crate::backups::reader::BackupReader;
-use crate::backups::site::Site;
-use crate::model::{BackupPoint, FailedRestore, Filling, Resumed, TableRecord, TableStatus};
+use crate::backups::table_fill::NewTableLoader;
+use crate::model::{
+    BackupPoint, FailedRestore, InitialItemsSource, SettingsToReenable, TableRecord, TableStatus,
+};
 
 /// The most consecutive attempts to restore a table that may fail with a non-transient error, such as a damaged archive object.
 const ATTEMPTS_MAX: u32 = 6;
@@ -18,22 +20,22 @@ const ATTEMPTS_MAX: u32 = 6;
 const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
 
 /// Restores the table so that it can become active, or abandons the restore. After a transient error the job runs again.
-pub(super) async fn restore(site: &Site, name: &str) -> Result<(), JobError> {
+pub(super) async fn restore(site: &BackupJobContext, name: &str) -> Result<(), BackupJobError> {
     let Some(table) = site.catalog.read::<TableRecord>(name).await? else {
         return Ok(());
     };
-    let Some(Filling::Restore { from, .. }) = &table.record.filling else {
+    let Some(InitialItemsSource::Restore { from, .. }) = &table.record.filling else {
         return Ok(());
     };
     let mut attempts = 0;
     loop {
         attempts += 1;
         match attempt(site, name, &table.record, from).await {
-            Err(error) if !error.passes() && attempts < ATTEMPTS_MAX => {
+            Err(error) if !error.is_transient() && attempts < ATTEMPTS_MAX => {
                 tracing::warn!(table = name, %error, "a restore of a table will be retried");
                 tokio::time::sleep(ATTEMPT_PAUSE).await;
             }
-            Err(error) if !error.passes() => {
+            Err(error) if !error.is_transient() => {
                 return give_up(site, name, &table.record.table_id, &error).await;
             }
             done => return done,
@@ -43,11 +45,11 @@ pub(super) async fn restore(site: &Site, name: &str) -> Result<(), JobError> {
 
 /// Abandons a restore: deletes its table, and records the reason.
 async fn give_up(
-    site: &Site,
+    site: &BackupJobContext,
     name: &str,
     table_id: &str,
-    error: &JobError,
-) -> Result<(), JobError> {
+    error: &BackupJobError,
+) -> Result<(), BackupJobError> {
     tracing::error!(table = name, %error, "a restore of a table has failed, and the table is deleted");
     let failed = FailedRestore {
         at: UnixMillis::now(),
@@ -73,15 +75,15 @@ async fn give_up(
 
 /// Makes one attempt to restore a table from scratch, and stores the outcome in the table's record.
 async fn attempt(
-    site: &Site,
+    site: &BackupJobContext,
     name: &str,
     table: &TableRecord,
     from: &BackupPoint,
-) -> Result<(), JobError> {
+) -> Result<(), BackupJobError> {
     let mut filled = fill(site, name, table, from).await;
     if let (
         Ok(()),
-        Some(Filling::Restore {
+        Some(InitialItemsSource::Restore {
             resumes: Some(resumed),
             ..
         }),
@@ -92,7 +94,7 @@ async fn attempt(
     let note = |now: &mut TableRecord| {
         match (&filled, &mut now.filling) {
             (Ok(()), filling) => *filling = None,
-            (Err(error), Some(Filling::Restore { trouble, .. })) => {
+            (Err(error), Some(InitialItemsSource::Restore { trouble, .. })) => {
                 *trouble = Some(error.to_string())
             }
             (Err(_), _) => return false,
@@ -105,14 +107,14 @@ async fn attempt(
 
 /// Finishes a disaster recovery restore, and re-enables the table's stream and continuous backup.
 async fn resume(
-    site: &Site,
+    site: &BackupJobContext,
     name: &str,
     table_id: &str,
-    resumed: &Resumed,
-) -> Result<(), JobError> {
+    resumed: &SettingsToReenable,
+) -> Result<(), BackupJobError> {
     let table = site.catalog.read::<TableRecord>(name).await?;
     let table = table.filter(|t| t.record.table_id == table_id && t.record.filling.is_some());
-    let table = table.ok_or(JobError::Overtaken)?;
+    let table = table.ok_or(BackupJobError::Overtaken)?;
     let mut record = TableRecord {
         filling: None,
         ..table.record.clone()
@@ -128,13 +130,13 @@ async fn resume(
 }
 
 async fn fill(
-    site: &Site,
+    site: &BackupJobContext,
     name: &str,
     table: &TableRecord,
     from: &BackupPoint,
-) -> Result<(), JobError> {
-    let mut fill = Fill::begin(site, name, &table.table_id).await?;
-    let add = async |change: Change| match change.new {
+) -> Result<(), BackupJobError> {
+    let mut fill = NewTableLoader::begin(site, name, &table.table_id).await?;
+    let add = async |change: ItemChange| match change.new {
         Some(image) => fill.add(&image.item()?),
         None => Ok(()),
     };

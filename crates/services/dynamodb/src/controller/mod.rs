@@ -4,11 +4,11 @@
 //! that it was decided on, so a controller that was deposed does no harm.
 
 mod placement;
-mod replacement;
-mod run;
+mod reconcile;
+mod replica_replacement;
 mod tables;
 
-pub use placement::{Placement, partition_count};
-pub use replacement::{Liveness, NodeSeen, Nodes, decide_move};
-pub use run::{ControllerConfig, TableController};
+pub use placement::{ReplicaPlacer, partition_count};
+pub use reconcile::{ControllerConfig, TableController};
+pub use replica_replacement::{NodeLiveness, ObservedNode, ObservedNodes, decide_move};
 pub use tables::{TableChange, TableDecision, decide_table};

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use quorate_base::{NodeId, ZoneName};
 
-use crate::model::{HomeId, PartitionRecord, Throughput};
+use crate::model::{DataFolderId, PartitionRecord, Throughput};
 
 /// The most replicas of a partition.
 const REPLICAS_MAX: usize = 3;
@@ -37,29 +37,29 @@ pub fn partition_count(throughput: &Throughput) -> u32 {
 
 /// Chooses nodes for replicas, from the live nodes and their current load.
 #[derive(Debug, Clone, Default)]
-pub struct Placement {
-    nodes: BTreeMap<NodeId, Load>,
-    homes: BTreeMap<NodeId, HomeId>,
+pub struct ReplicaPlacer {
+    nodes: BTreeMap<NodeId, NodeReplicaLoad>,
+    homes: BTreeMap<NodeId, DataFolderId>,
 }
 
 /// The number of DynamoDB partition replicas on a node, and of those that lead. Placement balances both.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Load {
+struct NodeReplicaLoad {
     replicas: u64,
     leads: u64,
 }
 
-impl Placement {
+impl ReplicaPlacer {
     /// Creates a placement over these nodes, with the load of the region's existing partitions.
     #[must_use]
     pub fn new<'a>(
         alive: &[NodeId],
         partitions: impl IntoIterator<Item = &'a PartitionRecord>,
-    ) -> Placement {
-        let mut placement = Placement {
+    ) -> ReplicaPlacer {
+        let mut placement = ReplicaPlacer {
             nodes: alive
                 .iter()
-                .map(|node| (node.clone(), Load::default()))
+                .map(|node| (node.clone(), NodeReplicaLoad::default()))
                 .collect(),
             homes: BTreeMap::new(),
         };
@@ -75,13 +75,13 @@ impl Placement {
 
     /// Adds the id of each node's data folder. A partition's record stores these ids, to detect a node that has lost its data.
     #[must_use]
-    pub fn with_homes(mut self, homes: BTreeMap<NodeId, HomeId>) -> Placement {
+    pub fn with_homes(mut self, homes: BTreeMap<NodeId, DataFolderId>) -> ReplicaPlacer {
         self.homes = homes;
         self
     }
 
     /// The data folder ids of these nodes, where known.
-    pub(crate) fn homes_of(&self, nodes: &[NodeId]) -> BTreeMap<NodeId, HomeId> {
+    pub(crate) fn homes_of(&self, nodes: &[NodeId]) -> BTreeMap<NodeId, DataFolderId> {
         let homes = nodes.iter().filter_map(|node| {
             let home = self.homes.get(node)?;
             Some((node.clone(), *home))
@@ -103,7 +103,7 @@ impl Placement {
 
     /// Chooses the nodes for a new partition's replicas, and the one that is to lead it. `None` when no node is alive.
     pub fn take(&mut self) -> Option<(Vec<NodeId>, NodeId)> {
-        let mut zones: BTreeMap<ZoneName, (Load, NodeId)> = BTreeMap::new();
+        let mut zones: BTreeMap<ZoneName, (NodeReplicaLoad, NodeId)> = BTreeMap::new();
         for (node, load) in &self.nodes {
             let best = zones
                 .entry(node.zone())
@@ -113,10 +113,11 @@ impl Placement {
             }
         }
         // Where there are more zones than replicas, prefer the least loaded.
-        let mut best: Vec<(Load, NodeId)> = zones.into_values().collect();
+        let mut best: Vec<(NodeReplicaLoad, NodeId)> = zones.into_values().collect();
         best.sort();
         best.truncate(REPLICAS_MAX);
-        let leads = |(load, node): &&(Load, NodeId)| (load.leads, load.replicas, node.clone());
+        let leads =
+            |(load, node): &&(NodeReplicaLoad, NodeId)| (load.leads, load.replicas, node.clone());
         let preferred = best.iter().min_by_key(leads)?.1.clone();
         let mut replicas: Vec<NodeId> = best.into_iter().map(|(_, node)| node).collect();
         replicas.sort();
@@ -171,7 +172,7 @@ mod tests {
     fn replicas_are_in_three_zones_and_spread_evenly() {
         for (zones, each) in [("abc", 1), ("abc", 3), ("abcd", 2), ("abcdef", 1)] {
             let alive = nodes(zones, each);
-            let mut placement = Placement::new(&alive, []);
+            let mut placement = ReplicaPlacer::new(&alive, []);
             for _ in 0..120 {
                 let (replicas, preferred) = placement.take().unwrap();
                 assert_eq!(replicas.len(), 3);
@@ -180,8 +181,8 @@ mod tests {
                 assert_eq!(zones.len(), 3);
                 assert!(replicas.contains(&preferred));
             }
-            let loads: Vec<Load> = placement.nodes.values().copied().collect();
-            let spread = |of: fn(&Load) -> u64| {
+            let loads: Vec<NodeReplicaLoad> = placement.nodes.values().copied().collect();
+            let spread = |of: fn(&NodeReplicaLoad) -> u64| {
                 loads.iter().map(of).max().unwrap() - loads.iter().map(of).min().unwrap()
             };
             assert!(spread(|l| l.replicas) <= 1, "{zones} {each}: {loads:?}");
@@ -192,13 +193,21 @@ mod tests {
     #[test]
     fn fewer_zones_hold_fewer_replicas() {
         assert_eq!(
-            Placement::new(&nodes("ab", 2), []).take().unwrap().0.len(),
+            ReplicaPlacer::new(&nodes("ab", 2), [])
+                .take()
+                .unwrap()
+                .0
+                .len(),
             2
         );
         assert_eq!(
-            Placement::new(&nodes("a", 3), []).take().unwrap().0.len(),
+            ReplicaPlacer::new(&nodes("a", 3), [])
+                .take()
+                .unwrap()
+                .0
+                .len(),
             1
         );
-        assert!(Placement::new(&[], []).take().is_none());
+        assert!(ReplicaPlacer::new(&[], []).take().is_none());
     }
 }

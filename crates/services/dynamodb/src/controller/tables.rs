@@ -14,9 +14,9 @@
 use std::collections::BTreeSet;
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 
-use crate::controller::placement::{Placement, partition_count};
+use crate::controller::placement::{ReplicaPlacer, partition_count};
 use crate::model::{
     GlobalIndex, HashRange, IdCounter, IndexNumber, IndexStatus, PartitionRecord, PartitionState,
     TableRecord, TableStatus, Throughput, TtlStatus, deleted_id, is_deleted,
@@ -32,13 +32,13 @@ pub enum TableChange {
     /// Replaces the table's catalog record with the given record.
     Replace(Box<TableRecord>),
     /// The table is deleted, but this table record and these partitions stay, so that its streams remain readable.
-    KeepStreams(Box<TableRecord>, Vec<Stored<PartitionRecord>>),
+    KeepStreams(Box<TableRecord>, Vec<StoredRecord<PartitionRecord>>),
     /// Removes the table's catalog record.
     Remove,
     /// Adds a partition's catalog record. The transaction allocates the partition's number.
     Place(PartitionRecord),
     /// Removes a partition's catalog record.
-    RemovePartition(Stored<PartitionRecord>),
+    RemovePartition(StoredRecord<PartitionRecord>),
 }
 
 /// The catalog changes that the controller has decided on for one DynamoDB table. They are committed atomically.
@@ -64,7 +64,11 @@ impl TableDecision {
 
     /// Builds the catalog transaction for the decided changes. It commits only if the table, its partitions and the id counter are
     /// unchanged since they were read.
-    pub fn txn(&self, table: &Stored<TableRecord>, counter: Option<&Stored<IdCounter>>) -> Txn {
+    pub fn txn(
+        &self,
+        table: &StoredRecord<TableRecord>,
+        counter: Option<&StoredRecord<IdCounter>>,
+    ) -> Txn {
         let mut txn = Txn::new();
         let mut numbers = counter.map(|c| c.record.clone()).unwrap_or_default();
         let before = numbers.clone();
@@ -110,12 +114,12 @@ impl TableDecision {
 /// their load.
 #[must_use]
 pub fn decide_table(
-    table: &Stored<TableRecord>,
-    partitions: &[Stored<PartitionRecord>],
-    placement: &Placement,
+    table: &StoredRecord<TableRecord>,
+    partitions: &[StoredRecord<PartitionRecord>],
+    placement: &ReplicaPlacer,
     now: UnixMillis,
 ) -> TableDecision {
-    let mut step = Step {
+    let mut step = TablePlanner {
         table,
         partitions,
         placement: placement.clone(),
@@ -137,15 +141,15 @@ pub fn decide_table(
 }
 
 /// The controller's working state while it decides one DynamoDB table's next catalog changes.
-struct Step<'a> {
-    table: &'a Stored<TableRecord>,
-    partitions: &'a [Stored<PartitionRecord>],
-    placement: Placement,
+struct TablePlanner<'a> {
+    table: &'a StoredRecord<TableRecord>,
+    partitions: &'a [StoredRecord<PartitionRecord>],
+    placement: ReplicaPlacer,
     changes: Vec<TableChange>,
     record: TableRecord,
 }
 
-impl Step<'_> {
+impl TablePlanner<'_> {
     fn take_apart(&mut self, now: UnixMillis) {
         if self.record.global.is_some() {
             // A global table needs running partitions before it is deleted, even if it was just created. They must confirm that the
@@ -301,9 +305,9 @@ impl Step<'_> {
 }
 
 fn of_index(
-    partitions: &[Stored<PartitionRecord>],
+    partitions: &[StoredRecord<PartitionRecord>],
     index: IndexNumber,
-) -> impl Iterator<Item = &Stored<PartitionRecord>> {
+) -> impl Iterator<Item = &StoredRecord<PartitionRecord>> {
     partitions.iter().filter(move |p| p.record.index == index)
 }
 

@@ -5,21 +5,21 @@ use serde::ser::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use quorate_dynamo_global::ReplicationProgress;
-use quorate_dynamo_store::MemberId;
+use quorate_dynamo_store::RegionalReplicaId;
 
-use crate::model::{Global, TableRecord};
+use crate::model::{GlobalTableState, TableRecord};
 
 /// The RPC that asks another region for its facts about a table name, before a global table's replica is added or deleted there.
-/// Returns [`Polled`].
+/// Returns [`RemoteRegionStatus`].
 pub(crate) const POLL: &str = "dynamodb.global.look";
-/// The gossip RPC: takes a [`Visit`], and returns [`Visited`].
+/// The gossip RPC: takes a [`GossipRequest`], and returns [`GossipResponse`].
 pub(super) const VISIT: &str = "dynamodb.global.visit";
-/// The RPC to a table's replica in another region: takes an [`Address`] and an `Ask`, and returns a `Reply`.
+/// The RPC to a table's replica in another region: takes an [`GlobalReplicaAddress`] and an `Ask`, and returns a `Reply`.
 pub(super) const ASK: &str = "dynamodb.global.ask";
 
 /// The facts that `UpdateTable` needs from a region before it adds or deletes a replica there.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Polled {
+pub(crate) struct RemoteRegionStatus {
     pub(crate) has_table: bool,
     pub(crate) is_protected: bool,
     /// The names of the regions to which the answering region has links.
@@ -27,23 +27,24 @@ pub(crate) struct Polled {
 }
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Address {
-    pub(super) from: MemberId,
-    pub(super) to: MemberId,
+pub(super) struct GlobalReplicaAddress {
+    pub(super) from: RegionalReplicaId,
+    pub(super) to: RegionalReplicaId,
     /// The name of the global table's replica in the receiving region.
     pub(super) table: String,
 }
 
 /// A gossip request: the receiver's address, and the sender's table record.
-pub(super) type Visit = (Address, AsJson<TableRecord>);
+pub(super) type GossipRequest = (GlobalReplicaAddress, JsonEncoded<TableRecord>);
 /// The reply to a gossip request: the receiver's global table state, and its replication progress if known. None if the receiving
 /// region does not have the addressed replica.
-pub(super) type Visited = Option<(AsJson<Global>, Option<ReplicationProgress>)>;
+pub(super) type GossipResponse =
+    Option<(JsonEncoded<GlobalTableState>, Option<ReplicationProgress>)>;
 
 /// Sends a catalog record as JSON. Records omit empty fields, which the RPC encoding does not support.
-pub(super) struct AsJson<T>(pub(super) T);
+pub(super) struct JsonEncoded<T>(pub(super) T);
 
-impl<T: Serialize> Serialize for AsJson<T> {
+impl<T: Serialize> Serialize for JsonEncoded<T> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         serde_json::to_string(&self.0)
             .map_err(S::Error::custom)?
@@ -51,10 +52,10 @@ impl<T: Serialize> Serialize for AsJson<T> {
     }
 }
 
-impl<'de, T: DeserializeOwned> Deserialize<'de> for AsJson<T> {
+impl<'de, T: DeserializeOwned> Deserialize<'de> for JsonEncoded<T> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         serde_json::from_str(&String::deserialize(from)?)
-            .map(AsJson)
+            .map(JsonEncoded)
             .map_err(D::Error::custom)
     }
 }

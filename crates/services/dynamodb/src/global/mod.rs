@@ -1,12 +1,12 @@
 //! Global tables on real nodes: `quorate-dynamo-global` over the catalog, the links and the routing table.
 //!
-//! A partition leader's part in global table replication is in `host::seat`.
+//! A partition leader's part in global table replication is in `host::global_leader`.
 
-mod envoy;
+mod context;
+mod gossip;
 mod messages;
-mod reception;
-mod region;
+mod rpc_handlers;
 
-pub use envoy::run_envoys;
-pub(crate) use messages::{POLL, Polled};
-pub use region::Region;
+pub use context::GlobalTableContext;
+pub use gossip::run_gossip;
+pub(crate) use messages::{POLL, RemoteRegionStatus};

@@ -9,31 +9,31 @@
 //!   log entry of the same term. That entry cannot be lost without the later one.
 //! - A leader evaluates nothing before it has applied all that earlier leaders had committed.
 
-mod changes;
-mod duties;
-mod feed;
-mod heat;
-mod home;
-mod known;
-mod machine;
-mod moves;
+mod bulk_load;
+mod catalog_cache;
+mod change_capture;
+mod data_folder;
+mod global_leader;
+mod index_feed;
+mod leader_tasks;
+mod load_tracking;
 mod partition_host;
-mod reclaim;
-mod removal;
+mod proposals;
 mod replica;
+mod replica_moves;
+mod replica_removal;
+mod replica_start;
 mod replicas;
-mod seat;
-mod seeds;
-mod settling;
 #[doc(hidden)]
 pub mod simulated;
+mod space_reclaim;
+mod split_leader;
 mod splits;
-mod spread;
-mod start;
+mod state_machine;
 mod transactions;
 mod writes;
 
-pub use heat::HeatLimits;
-pub use home::{databases, leave_alone, missing_half};
-pub use machine::SplitDone;
-pub use partition_host::{HostConfig, HostError, PartitionHost};
+pub use data_folder::{databases, force_sole_voter, missing_half};
+pub use load_tracking::HotPartitionLimits;
+pub use partition_host::{PartitionHost, PartitionHostConfig, PartitionHostError};
+pub use state_machine::AppliedSplit;

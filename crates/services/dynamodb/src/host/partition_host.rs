@@ -6,33 +6,36 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use quorate_metrics::Recorder;
+use quorate_metrics::MetricRecorder;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use quorate_archive::Archive;
-use quorate_base::Boxed;
+use quorate_base::BoxedFuture;
 use quorate_cipher::Cipher;
-use quorate_consensus::{GroupError, GroupId, Host, Voter, voter_id};
-use quorate_control::{Catalog, CatalogError, Links, OnEnd, Txn, next_tick};
-use quorate_dynamo_store::{PartitionId, Store, StoreError};
-use quorate_region::transport::{Caller, Requester, Router};
+use quorate_consensus::{GroupError, GroupId, MultiRaftHost, Voter, voter_id};
+use quorate_control::{Catalog, CatalogError, NodeExitCallback, RegionLinks, Txn, next_tick};
+use quorate_dynamo_store::{PartitionId, PartitionStore, StoreError};
+use quorate_region::transport::{RpcClient, RpcPeer, RpcRouter};
 
-use crate::backups::Site;
-use crate::global::Region;
-use crate::host::duties::{Duties, LeaderContext};
-use crate::host::heat::HeatLimits;
-use crate::host::known::{ITEMS_FORMAT, Known, Scope};
-use crate::host::machine::{SplitDone, Wakeups};
-use crate::host::replicas::Replicas;
-use crate::host::seat::Seat;
-use crate::host::seeds::Arriving;
-use crate::host::{home, removal};
+use crate::backups::BackupJobContext;
+use crate::global::GlobalTableContext;
+use crate::host::bulk_load::IncomingBulkLoads;
+use crate::host::catalog_cache::{CatalogCache, ITEMS_FORMAT, ReconcileScope};
+use crate::host::global_leader::GlobalPartitionLeader;
+use crate::host::leader_tasks::{LeaderTaskContext, LeaderTasks};
+use crate::host::load_tracking::HotPartitionLimits;
+use crate::host::replicas::RunningReplicas;
+use crate::host::state_machine::{AppliedSplit, StateMachineListeners};
+use crate::host::{data_folder, replica_removal};
 use crate::messages::{
-    Answer, CENSUS, Census, Counted, FILLS, Op, PARTITION, Question, Refusal, SEED, Seed,
+    BulkLoadMessage, CENSUS, FILLS, NodeStatusRequest, PARTITION, PartitionOp, PartitionRequest,
+    PartitionResponse, ReplicaRefusal, ReplicaStatusEntry, SEED,
 };
-use crate::model::{HomeId, NodeHome, PartitionNumber, PartitionRecord, ReplicaRole, TableRecord};
-use crate::routing::{PartitionCalls, Routes};
+use crate::model::{
+    DataFolderId, NodeDataFolder, PartitionNumber, PartitionRecord, ReplicaRole, TableRecord,
+};
+use crate::routing::{PartitionClient, RoutingTable};
 
 /// The longest interval between polls of the catalog and of the partitions led here.
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -43,7 +46,7 @@ const REGISTER_RETRY: Duration = Duration::from_millis(200);
 
 /// A node's DynamoDB configuration.
 #[derive(Clone)]
-pub struct HostConfig {
+pub struct PartitionHostConfig {
     /// The cipher that encrypts the item store and the Raft logs on disk.
     pub cipher: Cipher,
     /// This node's identity and RPC address.
@@ -53,7 +56,7 @@ pub struct HostConfig {
     /// The size at which a partition is split.
     pub split_bytes: u64,
     /// The request rates at which a partition is split.
-    pub split_heat: HeatLimits,
+    pub split_heat: HotPartitionLimits,
     /// An artificial lag for followers and GSIs, which makes eventual consistency visible.
     pub eventual_delay: Duration,
     /// How long streams keep their records.
@@ -61,12 +64,12 @@ pub struct HostConfig {
     /// Whether the node has an archive, the object storage for backups.
     pub has_archive: bool,
     /// The recorder of the node's metrics.
-    pub recorder: Recorder,
+    pub recorder: MetricRecorder,
 }
 
 /// Why a node cannot hold partitions.
 #[derive(Debug, thiserror::Error)]
-pub enum HostError {
+pub enum PartitionHostError {
     /// The node's store of DynamoDB items cannot be read.
     #[error("the items of this node cannot be opened: {0}")]
     Store(#[from] StoreError),
@@ -80,22 +83,22 @@ pub enum HostError {
 
 /// The manager of one node's replicas of DynamoDB partitions, with their item store and Raft groups.
 pub struct PartitionHost {
-    pub(crate) config: HostConfig,
+    pub(crate) config: PartitionHostConfig,
     pub(crate) catalog: Catalog,
-    pub(super) groups: Arc<Host>,
-    pub(super) store: Store,
-    pub(super) seeds: Arriving,
-    /// The names of the jobs on this node that are loading a table or an index. Shared with `Site::fills`.
+    pub(super) groups: Arc<MultiRaftHost>,
+    pub(super) store: PartitionStore,
+    pub(super) seeds: IncomingBulkLoads,
+    /// The names of the jobs on this node that are loading a table or an index. Shared with `BackupJobContext::fills`.
     fills: watch::Sender<Vec<String>>,
-    calls: Arc<PartitionCalls>,
-    region: Arc<Region>,
+    calls: Arc<PartitionClient>,
+    region: Arc<GlobalTableContext>,
     /// The id of the data folder that holds this node's replicas.
-    pub(super) home: HomeId,
-    pub(super) replicas: Arc<Replicas>,
-    pub(super) wakeups: Wakeups,
+    pub(super) home: DataFolderId,
+    pub(super) replicas: Arc<RunningReplicas>,
+    pub(super) wakeups: StateMachineListeners,
     /// The partitions with data on disk, found at startup or received by bulk load, and not removed since.
     leftovers: Mutex<BTreeSet<PartitionNumber>>,
-    split_done: Mutex<Option<mpsc::UnboundedReceiver<SplitDone>>>,
+    split_done: Mutex<Option<mpsc::UnboundedReceiver<AppliedSplit>>>,
 }
 
 impl PartitionHost {
@@ -104,47 +107,47 @@ impl PartitionHost {
     /// # Errors
     /// When the item store or the log cannot be read.
     pub fn open(
-        config: HostConfig,
+        config: PartitionHostConfig,
         catalog: Catalog,
-        caller: Arc<Caller>,
-    ) -> Boxed<'static, Result<Arc<PartitionHost>, HostError>> {
+        caller: Arc<RpcClient>,
+    ) -> BoxedFuture<'static, Result<Arc<PartitionHost>, PartitionHostError>> {
         Box::pin(async move {
-            let home = home::open(&config.folder)?;
-            let store = Store::open_with(
-                &home::items_folder(&config.folder),
+            let home = data_folder::open(&config.folder)?;
+            let store = PartitionStore::open_with(
+                &data_folder::items_folder(&config.folder),
                 &config.cipher,
                 Default::default(),
             )?;
-            let log = home::log_folder(&config.folder);
-            let groups = quorate_consensus::HostConfig {
+            let log = data_folder::log_folder(&config.folder);
+            let groups = quorate_consensus::RaftHostConfig {
                 cipher: config.cipher.clone(),
                 follower_delay: config.eventual_delay,
                 ..Default::default()
             };
-            let groups = Host::open(config.own.clone(), &log, groups, caller.clone());
+            let groups = MultiRaftHost::open(config.own.clone(), &log, groups, caller.clone());
             let groups = groups.await?;
             let leftovers = leftovers(&store, &groups)?;
-            let routes = Arc::new(Routes::new(catalog.view().clone()));
-            let calls = Arc::new(PartitionCalls::new(caller, routes));
+            let routes = Arc::new(RoutingTable::new(catalog.view().clone()));
+            let calls = Arc::new(PartitionClient::new(caller, routes));
             let (splits, split_done) = mpsc::unbounded_channel();
             Ok(Arc::new(PartitionHost {
                 config,
-                region: Arc::new(Region {
+                region: Arc::new(GlobalTableContext {
                     catalog: catalog.clone(),
                     calls: calls.clone(),
-                    links: Links::new(catalog.view().clone()),
+                    links: RegionLinks::new(catalog.view().clone()),
                     numbers_writes: false.into(),
                 }),
                 calls,
                 catalog,
                 groups,
                 store,
-                seeds: Arriving::default(),
+                seeds: IncomingBulkLoads::default(),
                 fills: watch::Sender::default(),
                 home,
                 replicas: Arc::default(),
                 leftovers: Mutex::new(leftovers),
-                wakeups: Wakeups {
+                wakeups: StateMachineListeners {
                     splits,
                     work: Arc::new(Notify::new()),
                 },
@@ -154,52 +157,55 @@ impl PartitionHost {
     }
 
     /// Registers the RPC handlers.
-    pub fn route(self: &Arc<Self>, router: &mut Router) {
+    pub fn route(self: &Arc<Self>, router: &mut RpcRouter) {
         self.groups.route(router);
         self.region.route(router);
-        crate::backups::far::route(
+        crate::backups::cross_region::route(
             &self.catalog,
             self.calls.clone(),
             &self.region.links,
             router,
         );
         let fills = self.fills.clone();
-        router.on(FILLS, move |_: Requester, fill: String| {
+        router.on(FILLS, move |_: RpcPeer, fill: String| {
             std::future::ready(Ok(fills.borrow().contains(&fill)))
         });
         let host = self.clone();
-        router.on(PARTITION, move |_: Requester, question: Question| {
+        router.on(PARTITION, move |_: RpcPeer, question: PartitionRequest| {
             let host = host.clone();
             async move { Ok(host.answer(question).await) }
         });
         let host = self.clone();
-        router.on(SEED, move |_: Requester, seed: Seed| {
+        router.on(SEED, move |_: RpcPeer, seed: BulkLoadMessage| {
             let host = host.clone();
             async move { Ok(host.take_seed(seed).await) }
         });
         let host = self.clone();
-        router.on(CENSUS, move |_: Requester, _: Census| {
+        router.on(CENSUS, move |_: RpcPeer, _: NodeStatusRequest| {
             let host = host.clone();
-            async move { Ok(host.census()) }
+            async move { Ok(host.replica_statuses()) }
         });
     }
 
-    async fn answer(&self, question: Question) -> Result<Answer, Refusal> {
+    async fn answer(
+        &self,
+        question: PartitionRequest,
+    ) -> Result<PartitionResponse, ReplicaRefusal> {
         let replica = self
             .replicas
             .get(question.partition)
-            .ok_or(Refusal::Elsewhere)?;
-        if matches!(question.op, Op::Load(_)) {
+            .ok_or(ReplicaRefusal::Elsewhere)?;
+        if matches!(question.op, PartitionOp::Load(_)) {
             let is_filled = Box::pin(self.is_being_filled(question.partition)).await;
-            if !is_filled.map_err(|e| Refusal::Unavailable(e.to_string()))? {
-                return Err(Refusal::Invalid(String::from(
+            if !is_filled.map_err(|e| ReplicaRefusal::Unavailable(e.to_string()))? {
+                return Err(ReplicaRefusal::Invalid(String::from(
                     "the table is no longer being filled",
                 )));
             }
         }
-        if replica.needs_seat(&question.op).await? {
+        if replica.is_cross_region(&question.op).await? {
             let region = self.region.clone();
-            return Box::pin(Seat { replica, region }.answer(question.op)).await;
+            return Box::pin(GlobalPartitionLeader { replica, region }.answer(question.op)).await;
         }
         replica.answer(question.op).await
     }
@@ -223,8 +229,12 @@ impl PartitionHost {
 
     /// The dependencies for running backup jobs on this node.
     #[must_use]
-    pub fn backup_site(&self, archive: Option<Archive>, base_every: Duration) -> Site {
-        Site {
+    pub fn backup_context(
+        &self,
+        archive: Option<Archive>,
+        base_every: Duration,
+    ) -> BackupJobContext {
+        BackupJobContext {
             own: self.config.own.node.clone(),
             fills: self.fills.clone(),
             scratch: self.config.folder.join("scratch"),
@@ -239,19 +249,19 @@ impl PartitionHost {
 
     /// This node's client for the other regions of global tables.
     #[must_use]
-    pub fn region(&self) -> Arc<Region> {
+    pub fn region(&self) -> Arc<GlobalTableContext> {
         self.region.clone()
     }
 
     /// The status of every replica on this node.
-    fn census(&self) -> Vec<Counted> {
+    fn replica_statuses(&self) -> Vec<ReplicaStatusEntry> {
         let replicas = self.replicas.all();
         replicas.iter().map(|replica| replica.count()).collect()
     }
 
     /// The callback for when another node's process exits: the partitions that it led need new leaders.
     #[must_use]
-    pub fn on_end(host: &Arc<PartitionHost>) -> OnEnd {
+    pub fn on_end(host: &Arc<PartitionHost>) -> NodeExitCallback {
         let groups = host.groups.clone();
         Arc::new(move |node| groups.peer_ended(voter_id(node)))
     }
@@ -262,7 +272,7 @@ impl PartitionHost {
     }
 
     /// Reconciles the replicas with the catalog, and runs the leaders' background tasks, until `stop`.
-    pub fn run(self: Arc<Self>, stop: CancellationToken) -> Boxed<'static, ()> {
+    pub fn run(self: Arc<Self>, stop: CancellationToken) -> BoxedFuture<'static, ()> {
         Box::pin(async move {
             let mut split_done = self
                 .split_done
@@ -271,8 +281,8 @@ impl PartitionHost {
                 .take()
                 .expect("a host runs once");
             let mut wakeup = self.catalog.view().watch(&[String::from("dynamodb/")]);
-            let mut known = Known::default();
-            let reach = LeaderContext {
+            let mut known = CatalogCache::default();
+            let reach = LeaderTaskContext {
                 recorder: self.config.recorder.clone(),
                 own: self.config.own.node.clone(),
                 catalog: self.catalog.clone(),
@@ -284,17 +294,24 @@ impl PartitionHost {
             };
             let bytes = self.config.split_bytes;
             let heat = self.config.split_heat;
-            let mut duties = Duties::new(reach, self.wakeups.work.clone(), bytes, heat);
+            let mut duties = LeaderTasks::new(reach, self.wakeups.work.clone(), bytes, heat);
             let telling = tokio::spawn(self.clone().register_home());
-            let reclaiming = tokio::spawn(super::reclaim::reclaim(self.store.clone()));
+            let reclaiming = tokio::spawn(super::space_reclaim::reclaim(self.store.clone()));
             let mut is_routine = true;
             loop {
                 wakeup.mark_unchanged();
                 let scope = self.poll(&mut known, is_routine).await.unwrap_or_else(|e| {
                     tracing::warn!(error = %e, "the partitions that the catalog assigns could not be started");
-                    Scope::All
+                    ReconcileScope::All
                 });
-                duties.poll(&known, if is_routine { &Scope::All } else { &scope });
+                duties.poll(
+                    &known,
+                    if is_routine {
+                        &ReconcileScope::All
+                    } else {
+                        &scope
+                    },
+                );
                 self.seeds.sweep();
                 let period = if known.partitions.iter().len() > MANY_PARTITIONS {
                     4 * POLL_EVERY
@@ -319,14 +336,14 @@ impl PartitionHost {
     /// Registers this node's data folder id in the catalog, retrying until it succeeds.
     async fn register_home(self: Arc<Self>) {
         let node = self.config.own.node.as_str();
-        let record = NodeHome {
+        let record = NodeDataFolder {
             home: self.home,
             has_archive: self.config.has_archive,
             items_format: ITEMS_FORMAT,
             takes_seeds: true,
         };
         loop {
-            let reported = match self.catalog.read::<NodeHome>(node).await {
+            let reported = match self.catalog.read::<NodeDataFolder>(node).await {
                 Ok(Some(read)) if read.record == record => return,
                 Ok(_) => self.catalog.commit(Txn::new().put(node, &record)).await,
                 Err(e) => Err(e),
@@ -342,9 +359,13 @@ impl PartitionHost {
     }
 
     /// Starts the replicas that the catalog places on this node, and removes those that it does not.
-    async fn poll(&self, known: &mut Known, is_routine: bool) -> Result<Scope, PollError> {
+    async fn poll(
+        &self,
+        known: &mut CatalogCache,
+        is_routine: bool,
+    ) -> Result<ReconcileScope, ReplicaReconcileError> {
         let scope = known.refresh(&self.catalog, is_routine)?;
-        if matches!(&scope, Scope::Tables(names) if names.is_empty()) {
+        if matches!(&scope, ReconcileScope::Tables(names) if names.is_empty()) {
             return Ok(scope);
         }
         let numbers_writes = &self.region.numbers_writes;
@@ -369,20 +390,20 @@ impl PartitionHost {
             }
         }
         known.incomplete = incomplete;
-        if scope != Scope::All {
+        if scope != ReconcileScope::All {
             return Ok(scope);
         }
         let unplaced = self.unplaced(known);
         if !unplaced.is_empty() {
             // A failed removal is retried at the next poll.
             known.incomplete = true;
-            removal::remove_abandoned(self, &unplaced).await?;
+            replica_removal::remove_abandoned(self, &unplaced).await?;
         }
         Ok(scope)
     }
 
     /// The local replicas, running or only on disk, that this node's catalog view does not place here.
-    fn unplaced(&self, known: &Known) -> Vec<PartitionNumber> {
+    fn unplaced(&self, known: &CatalogCache) -> Vec<PartitionNumber> {
         let running = self
             .replicas
             .all()
@@ -402,7 +423,10 @@ impl PartitionHost {
     }
 
     /// Removes a replica and all that it left on disk.
-    pub(crate) async fn remove(&self, number: PartitionNumber) -> Result<(), PollError> {
+    pub(crate) async fn remove(
+        &self,
+        number: PartitionNumber,
+    ) -> Result<(), ReplicaReconcileError> {
         tracing::info!(partition = %number, "a replica is removed");
         self.replicas.forget(number);
         self.groups.remove_group(GroupId(number.0)).await?;
@@ -416,7 +440,10 @@ impl PartitionHost {
 }
 
 /// The partitions with items or a Raft log on this disk. After a crash, only one of the two may exist.
-fn leftovers(store: &Store, groups: &Host) -> Result<BTreeSet<PartitionNumber>, HostError> {
+fn leftovers(
+    store: &PartitionStore,
+    groups: &MultiRaftHost,
+) -> Result<BTreeSet<PartitionNumber>, PartitionHostError> {
     let stored = store.partitions().into_iter();
     let mut found: BTreeSet<_> = stored.map(|id| PartitionNumber(id.0)).collect();
     let logged = groups.logged_groups()?.into_iter();
@@ -425,7 +452,7 @@ fn leftovers(store: &Store, groups: &Host) -> Result<BTreeSet<PartitionNumber>, 
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum PollError {
+pub(crate) enum ReplicaReconcileError {
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     #[error(transparent)]

@@ -11,16 +11,21 @@ use tokio::time::Instant;
 use quorate_base::{NodeId, Revision, UnixMillis};
 use quorate_consensus::{GroupError, HostedGroup, VoterId};
 use quorate_dynamo_lang::{Item, Projection};
-use quorate_dynamo_store::{Effect, OutboxEntry, Partition, ReadError, ReadItem, SourceId};
+use quorate_dynamo_store::{
+    GsiOutboxEntry, GsiSenderId, ItemReadResult, Partition, PartitionEffect, ReadError,
+};
 
-use crate::host::feed::Ahead;
-use crate::host::heat::Heat;
-use crate::host::seat::SeatState;
-use crate::host::settling::{QUORUM_TIMEOUT, Settled};
+use crate::host::global_leader::GlobalLeaderState;
+use crate::host::index_feed::IndexFeedProgress;
+use crate::host::load_tracking::ReplicaLoadTracker;
+use crate::host::proposals::{ProposalOutcome, QUORUM_TIMEOUT};
 use crate::host::transactions;
-use crate::messages::{Answer, Counted, Freshness, Measured, Op, Refusal};
+use crate::messages::{
+    PartitionOp, PartitionResponse, ReadConsistency, ReplicaRefusal, ReplicaStats,
+    ReplicaStatusEntry,
+};
 use crate::model::{IndexNumber, PartitionNumber};
-use crate::throttle::{Buckets, Draw, Side};
+use crate::throttle::{CapacityRequest, TableTokenBuckets, ThroughputKind};
 
 /// The most attempts at one read. A read is retried if the leader's lease expired before it finished.
 pub(super) const READS_MAX: usize = 3;
@@ -32,7 +37,7 @@ const FEED_WAIT: Duration = Duration::from_millis(50);
 pub(super) const POLL_PAUSE: Duration = Duration::from_millis(5);
 
 /// A running replica of one partition.
-pub(crate) struct Replica {
+pub(crate) struct PartitionReplica {
     pub(crate) number: PartitionNumber,
     pub(crate) partition: Partition,
     pub(crate) group: HostedGroup,
@@ -44,24 +49,24 @@ pub(crate) struct Replica {
     pub(crate) moves: AtomicBool,
     /// Whether a task is updating the partition's list of streams and backups, or trimming its change log.
     pub(crate) trims: AtomicBool,
-    pub(crate) seat: SeatState,
+    pub(crate) seat: GlobalLeaderState,
     /// When the partition was last found too large but impossible to split.
     pub(crate) indivisible: Mutex<Option<Instant>>,
     /// When the partition was last found overloaded at a single hash position, which no split can relieve.
     pub(crate) indivisible_heat: Mutex<Option<Instant>>,
     /// The replica's request load.
-    pub(crate) heat: Heat,
+    pub(crate) heat: ReplicaLoadTracker,
     /// The cached check that this partition's index definitions match the table's.
-    pub(crate) described: Mutex<Option<Described>>,
+    pub(crate) described: Mutex<Option<IndexSpecCheck>>,
     /// The last term in which this replica led with all earlier commands applied.
     ready_term: AtomicU64,
     /// The token buckets that throttle the table. Only the table's first partition has them.
-    buckets: Mutex<Buckets>,
+    buckets: Mutex<TableTokenBuckets>,
     began: Instant,
     /// The sequence number of the last queued GSI update that has reached its index.
     pub(crate) fed: watch::Sender<u64>,
     /// How far the queued GSI updates were sent to the existing GSIs, while new GSIs await their bulk load.
-    pub(super) ahead: Mutex<Ahead>,
+    pub(super) ahead: Mutex<IndexFeedProgress>,
     /// The GSI partitions that were told to refuse the updates that this partition sent before a split, each with that split's
     /// generation.
     fenced: Mutex<HashSet<(PartitionNumber, u32)>>,
@@ -69,7 +74,7 @@ pub(crate) struct Replica {
 
 /// The cached result of a partition leader's check that its index definitions match those in the table's catalog record.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Described {
+pub(crate) struct IndexSpecCheck {
     /// The Raft term in which the leader checked its index definitions.
     pub(crate) term: u64,
     /// The revision of the table's catalog record against which the index definitions were checked.
@@ -78,14 +83,14 @@ pub(crate) struct Described {
     pub(crate) until: Option<Instant>,
 }
 
-impl Replica {
+impl PartitionReplica {
     pub(crate) fn new(
         number: PartitionNumber,
         partition: Partition,
         group: HostedGroup,
         joined: bool,
-    ) -> Replica {
-        Replica {
+    ) -> PartitionReplica {
+        PartitionReplica {
             number,
             partition,
             group,
@@ -93,10 +98,10 @@ impl Replica {
             busy: AtomicBool::new(false),
             moves: AtomicBool::new(false),
             trims: AtomicBool::new(false),
-            seat: SeatState::default(),
+            seat: GlobalLeaderState::default(),
             indivisible: Mutex::default(),
             indivisible_heat: Mutex::default(),
-            heat: Heat::new(Instant::now()),
+            heat: ReplicaLoadTracker::new(Instant::now()),
             described: Mutex::default(),
             ready_term: AtomicU64::new(0),
             buckets: Mutex::default(),
@@ -108,78 +113,84 @@ impl Replica {
     }
 
     /// Executes a request to this replica of a partition, such as a read or a write.
-    pub(crate) async fn answer(self: &Arc<Self>, op: Op) -> Result<Answer, Refusal> {
+    pub(crate) async fn answer(
+        self: &Arc<Self>,
+        op: PartitionOp,
+    ) -> Result<PartitionResponse, ReplicaRefusal> {
         match op {
-            Op::Get {
+            PartitionOp::Get {
                 key,
                 projection,
                 freshness,
             } => self.get(&key, projection.as_ref(), freshness).await,
             // Reading a page is slow, and must not delay other requests on the same connection.
-            Op::Query { plan, freshness } => {
+            PartitionOp::Query { plan, freshness } => {
                 tokio::task::yield_now().await;
                 let page = self.read(freshness, |p| p.query(&plan)).await?;
-                let strong = freshness == Freshness::Strong;
+                let strong = freshness == ReadConsistency::Strong;
                 let position = || self.partition.position_of_query(&plan);
                 self.heat.note_read(page.bytes, strong, position);
-                Ok(Answer::Page(page))
+                Ok(PartitionResponse::Page(page))
             }
-            Op::Scan { plan, freshness } => {
+            PartitionOp::Scan { plan, freshness } => {
                 tokio::task::yield_now().await;
                 let page = self.read(freshness, |p| p.scan(&plan)).await?;
                 // A scan loads all hash positions evenly.
-                let strong = freshness == Freshness::Strong;
+                let strong = freshness == ReadConsistency::Strong;
                 self.heat.note_read(page.bytes, strong, || None);
                 // A partition's hash range only shrinks. If it covers the scanned range after the read, it did so during the read.
                 let own = self.partition.spec().range;
                 if own.contains(plan.range.first) && own.contains(plan.range.last) {
-                    Ok(Answer::Page(page))
+                    Ok(PartitionResponse::Page(page))
                 } else {
-                    Err(Refusal::Elsewhere)
+                    Err(ReplicaRefusal::Elsewhere)
                 }
             }
-            Op::Write { write, images } => self.write(&write, images).await,
-            Op::Prepare { txn, writes } => transactions::prepare(self, txn, &writes).await,
-            Op::Finish {
+            PartitionOp::Write { write, images } => self.write(&write, images).await,
+            PartitionOp::Prepare { txn, writes } => transactions::prepare(self, txn, &writes).await,
+            PartitionOp::Finish {
                 txn,
                 decision,
                 position,
             } => transactions::finish_at(self, txn, decision, position).await,
-            Op::Decide {
+            PartitionOp::Decide {
                 txn,
                 wanted,
                 begun_ms,
             } => transactions::decide(self, txn, wanted, begun_ms).await,
-            Op::Index {
+            PartitionOp::Index {
                 fences,
                 source,
                 entries,
             } => self.take_entries(fences, source, entries).await,
-            Op::Feed => Ok(self.wait_for_feed(FEED_WAIT).await),
-            Op::FeedWithin(within) => Ok(self.wait_for_feed(within).await),
-            Op::Changes(op) => Box::pin(self.answer_changes(op)).await,
-            Op::Load(writes) => self.load(&writes).await,
-            Op::IndexRows(index, row) => {
+            PartitionOp::Feed => Ok(self.wait_for_feed(FEED_WAIT).await),
+            PartitionOp::FeedWithin(within) => Ok(self.wait_for_feed(within).await),
+            PartitionOp::Changes(op) => Box::pin(self.answer_changes(op)).await,
+            PartitionOp::Load(writes) => self.load(&writes).await,
+            PartitionOp::IndexRows(index, row) => {
                 tokio::task::yield_now().await;
-                let rows = self.read(Freshness::Strong, |p| p.index_rows(index.0, &row));
-                let unknown = || Refusal::Unavailable(String::from("the index is not fed yet"));
-                rows.await?.map(Answer::IndexRows).ok_or_else(unknown)
+                let rows = self.read(ReadConsistency::Strong, |p| p.index_rows(index.0, &row));
+                let unknown =
+                    || ReplicaRefusal::Unavailable(String::from("the index is not fed yet"));
+                rows.await?
+                    .map(PartitionResponse::IndexRows)
+                    .ok_or_else(unknown)
             }
-            Op::Peer(..) | Op::Standing(..) => Err(Refusal::Invalid(String::from(
-                "this replica reaches no other region",
-            ))),
-            Op::Measure => Ok(Answer::Measured(self.measure())),
-            Op::Draw { index, side, draw } => self.draw(index, side, draw),
+            PartitionOp::Peer(..) | PartitionOp::Standing(..) => Err(ReplicaRefusal::Invalid(
+                String::from("this replica reaches no other region"),
+            )),
+            PartitionOp::Measure => Ok(PartitionResponse::Measured(self.measure())),
+            PartitionOp::Draw { index, side, draw } => self.draw(index, side, draw),
         }
     }
 
     /// Applies a batch of a base partition's index updates to this GSI partition.
     async fn take_entries(
         &self,
-        fences: Vec<SourceId>,
-        source: SourceId,
-        entries: Vec<OutboxEntry>,
-    ) -> Result<Answer, Refusal> {
+        fences: Vec<GsiSenderId>,
+        source: GsiSenderId,
+        entries: Vec<GsiOutboxEntry>,
+    ) -> Result<PartitionResponse, ReplicaRefusal> {
         for entry in &entries {
             let bytes = entry.encoded_bytes() as u64;
             self.heat.note_write(bytes, || Some(entry.position()));
@@ -187,21 +198,21 @@ impl Replica {
         for source in fences {
             // Fence off the sender's pre-split id first. Otherwise a delayed batch of GSI updates from before the split could
             // overwrite these.
-            if self.command(&Effect::Fence { source }).await? != Settled::Done {
-                return Err(Refusal::Elsewhere);
+            if self.command(&PartitionEffect::Fence { source }).await? != ProposalOutcome::Done {
+                return Err(ReplicaRefusal::Elsewhere);
             }
         }
         match self
-            .command(&Effect::IndexBatch { source, entries })
+            .command(&PartitionEffect::IndexBatch { source, entries })
             .await?
         {
-            Settled::Done => Ok(Answer::Done),
-            _ => Err(Refusal::Elsewhere),
+            ProposalOutcome::Done => Ok(PartitionResponse::Done),
+            _ => Err(ReplicaRefusal::Elsewhere),
         }
     }
 
     /// Waits, with a timeout, until the GSIs have all updates that are queued at this point. GSIs are only eventually consistent.
-    async fn wait_for_feed(&self, within: Duration) -> Answer {
+    async fn wait_for_feed(&self, within: Duration) -> PartitionResponse {
         let last = self.partition.outbox_last();
         if self.partition.outbox_len() > 0 && self.group.leadership().own {
             let mut fed = self.fed.subscribe();
@@ -209,27 +220,34 @@ impl Replica {
             // The caller reads the indexes now, whether or not they have caught up.
             let _ = tokio::time::timeout(within, has_all).await;
         }
-        Answer::Done
+        PartitionResponse::Done
     }
 
     /// Grants capacity units from the token buckets. A new leader starts with full buckets, since their state is not worth
     /// replicating through the Raft log.
-    fn draw(&self, index: IndexNumber, side: Side, draw: Draw) -> Result<Answer, Refusal> {
+    fn draw(
+        &self,
+        index: IndexNumber,
+        side: ThroughputKind,
+        draw: CapacityRequest,
+    ) -> Result<PartitionResponse, ReplicaRefusal> {
         let leadership = self.group.leadership();
         if !leadership.own {
-            return Err(Refusal::NotLeader(self.node_of(leadership.leader)));
+            return Err(ReplicaRefusal::NotLeader(self.node_of(leadership.leader)));
         }
         let now_ms = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
         let mut buckets = self.buckets.lock().expect("no holder panics");
-        Ok(Answer::Drawn(buckets.draw(index, side, draw, now_ms)))
+        Ok(PartitionResponse::Drawn(
+            buckets.draw(index, side, draw, now_ms),
+        ))
     }
 
     /// The status of this partition replica, with its Raft log progress and, on the leader, that of the followers.
-    pub(crate) fn count(&self) -> Counted {
+    pub(crate) fn count(&self) -> ReplicaStatusEntry {
         let progress = self.group.progress();
         let node = |id: VoterId| self.node_of(Some(id));
         let matched = progress.matched.into_iter();
-        Counted {
+        ReplicaStatusEntry {
             partition: self.number,
             measured: self.measure(),
             last: progress.last,
@@ -243,10 +261,10 @@ impl Replica {
         }
     }
 
-    fn measure(&self) -> Measured {
+    fn measure(&self) -> ReplicaStats {
         let stats = self.partition.stats();
         let rates = self.heat.rates();
-        Measured {
+        ReplicaStats {
             leads: self.group.leadership().own,
             applied: self.group.applied_index(),
             items: stats.items,
@@ -258,21 +276,21 @@ impl Replica {
     }
 
     /// The term in which this replica is the leader, and ready to evaluate writes.
-    pub(crate) async fn lead(&self) -> Result<u64, Refusal> {
+    pub(crate) async fn leader_term(&self) -> Result<u64, ReplicaRefusal> {
         let leadership = self.group.leadership();
         if !leadership.own {
-            return Err(Refusal::NotLeader(self.node_of(leadership.leader)));
+            return Err(ReplicaRefusal::NotLeader(self.node_of(leadership.leader)));
         }
         if self.ready_term.load(Ordering::Acquire) == leadership.term {
             return Ok(leadership.term);
         }
         let permit = self.group.read_permit(QUORUM_TIMEOUT).await;
-        permit.map_err(not_done)?;
+        permit.map_err(not_executed)?;
         // Recheck the Raft term: the permission to serve a linearizable read is valid only if the leadership has not changed
         // meanwhile.
         let after = self.group.leadership();
         if !after.own || after.term != leadership.term {
-            return Err(Refusal::NotLeader(self.node_of(after.leader)));
+            return Err(ReplicaRefusal::NotLeader(self.node_of(after.leader)));
         }
         self.ready_term.store(after.term, Ordering::Release);
         Ok(after.term)
@@ -290,19 +308,19 @@ impl Replica {
     /// Runs `read` on this replica's copy of the partition, with strong or eventual consistency as requested.
     pub(super) async fn read<T>(
         &self,
-        freshness: Freshness,
+        freshness: ReadConsistency,
         read: impl Fn(&Partition) -> Result<T, ReadError>,
-    ) -> Result<T, Refusal> {
+    ) -> Result<T, ReplicaRefusal> {
         if self.joined && !self.group.has_state() {
             let why = "this replica has no state yet";
-            return Err(Refusal::Unavailable(why.to_owned()));
+            return Err(ReplicaRefusal::Unavailable(why.to_owned()));
         }
         for _ in 0..READS_MAX {
             let permit = match freshness {
-                Freshness::Eventual => None,
-                Freshness::Strong => {
+                ReadConsistency::Eventual => None,
+                ReadConsistency::Strong => {
                     let permit = self.group.read_permit(QUORUM_TIMEOUT).await;
-                    Some(permit.map_err(not_done)?)
+                    Some(permit.map_err(not_executed)?)
                 }
             };
             let found = read(&self.partition).map_err(unread)?;
@@ -310,7 +328,7 @@ impl Replica {
                 return Ok(found);
             }
         }
-        Err(Refusal::Unavailable(String::from(
+        Err(ReplicaRefusal::Unavailable(String::from(
             "the leader's lease ran out during the read",
         )))
     }
@@ -319,28 +337,28 @@ impl Replica {
         &self,
         key: &Item,
         projection: Option<&Projection>,
-        freshness: Freshness,
-    ) -> Result<Answer, Refusal> {
+        freshness: ReadConsistency,
+    ) -> Result<PartitionResponse, ReplicaRefusal> {
         let deadline = Instant::now() + LOCK_WAIT;
         loop {
-            let found: ReadItem = self.read(freshness, |p| p.read(key)).await?;
+            let found: ItemReadResult = self.read(freshness, |p| p.read(key)).await?;
             // The locking transaction's outcome is not known here yet, so the read waits for it.
-            if freshness == Freshness::Strong && found.locked.is_some() {
+            if freshness == ReadConsistency::Strong && found.locked.is_some() {
                 if Instant::now() >= deadline {
                     let why = "the item is locked by a transaction";
-                    return Err(Refusal::Unavailable(why.to_owned()));
+                    return Err(ReplicaRefusal::Unavailable(why.to_owned()));
                 }
                 tokio::time::sleep(POLL_PAUSE).await;
                 continue;
             }
-            let strong = freshness == Freshness::Strong;
+            let strong = freshness == ReadConsistency::Strong;
             let position = || self.partition.key(key).ok().map(|key| key.position());
             self.heat.note_read(found.bytes as u64, strong, position);
             let item = match projection {
                 Some(projection) => found.item.map(|item| projection.project(&item)),
                 None => found.item,
             };
-            return Ok(Answer::Item {
+            return Ok(PartitionResponse::Item {
                 item,
                 bytes: found.bytes as u64,
                 version: found.version,
@@ -362,17 +380,17 @@ impl Replica {
 }
 
 /// Converts a Raft error into a refusal that says the request was certainly not executed.
-pub(super) fn not_done(e: GroupError) -> Refusal {
+pub(super) fn not_executed(e: GroupError) -> ReplicaRefusal {
     match e {
-        GroupError::NotLeader(voter) => Refusal::NotLeader(voter.map(|v| v.node)),
-        GroupError::Unavailable(why) => Refusal::Unavailable(why),
+        GroupError::NotLeader(voter) => ReplicaRefusal::NotLeader(voter.map(|v| v.node)),
+        GroupError::Unavailable(why) => ReplicaRefusal::Unavailable(why),
     }
 }
 
-pub(super) fn unread(e: ReadError) -> Refusal {
+pub(super) fn unread(e: ReadError) -> ReplicaRefusal {
     match e {
-        ReadError::WrongPartition => Refusal::Elsewhere,
-        ReadError::Validation(e) => Refusal::Invalid(e.message),
-        ReadError::Store(e) => Refusal::Unavailable(e.to_string()),
+        ReadError::WrongPartition => ReplicaRefusal::Elsewhere,
+        ReadError::Validation(e) => ReplicaRefusal::Invalid(e.message),
+        ReadError::Store(e) => ReplicaRefusal::Unavailable(e.to_string()),
     }
 }

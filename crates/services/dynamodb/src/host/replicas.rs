@@ -6,29 +6,29 @@ use std::sync::{Arc, Mutex, RwLock};
 use quorate_base::NodeId;
 use quorate_consensus::{VoterId, voter_id};
 
-use crate::host::replica::Replica;
+use crate::host::replica::PartitionReplica;
 use crate::model::PartitionNumber;
 
 #[derive(Default)]
-pub(crate) struct Replicas {
-    running: RwLock<HashMap<PartitionNumber, Arc<Replica>>>,
+pub(crate) struct RunningReplicas {
+    running: RwLock<HashMap<PartitionNumber, Arc<PartitionReplica>>>,
     /// For each split in progress of a partition that this node leads: the node that should lead the new partition.
     successors: Mutex<HashMap<PartitionNumber, VoterId>>,
 }
 
-impl Replicas {
+impl RunningReplicas {
     /// This node's replica of the DynamoDB partition `number`, if it is running.
-    pub(crate) fn get(&self, number: PartitionNumber) -> Option<Arc<Replica>> {
+    pub(crate) fn get(&self, number: PartitionNumber) -> Option<Arc<PartitionReplica>> {
         let running = self.running.read().expect("no holder panics");
         running.get(&number).cloned()
     }
 
-    pub(crate) fn all(&self) -> Vec<Arc<Replica>> {
+    pub(crate) fn all(&self) -> Vec<Arc<PartitionReplica>> {
         let running = self.running.read().expect("no holder panics");
         running.values().cloned().collect()
     }
 
-    pub(crate) fn insert(&self, replica: Replica) {
+    pub(crate) fn insert(&self, replica: PartitionReplica) {
         let mut running = self.running.write().expect("no holder panics");
         running.insert(replica.number, Arc::new(replica));
     }

@@ -5,30 +5,34 @@ use std::sync::Arc;
 
 use tokio::sync::{Notify, mpsc};
 
-use quorate_consensus::{DurableMachine, HostedGroup};
+use quorate_consensus::{DurableStateMachine, HostedGroup};
 use quorate_dynamo_lang::Item;
-use quorate_dynamo_store::{Effect, Partition, PartitionId, SplitPlan, Store, WriteOp};
+use quorate_dynamo_store::{
+    Partition, PartitionEffect, PartitionId, PartitionStore, SplitPlan, WriteOp,
+};
 
-use crate::host::machine::{PartitionMachine, SplitDone, Wakeups};
-use crate::host::replica::Replica;
-use crate::messages::{Answer, Freshness, NotWritten, Op, Refusal};
+use crate::host::replica::PartitionReplica;
+use crate::host::state_machine::{AppliedSplit, PartitionStateMachine, StateMachineListeners};
+use crate::messages::{
+    PartitionOp, PartitionResponse, ReadConsistency, ReplicaRefusal, WriteRejection,
+};
 use crate::model::PartitionNumber;
 
 /// A partition's state machine, which reports the splits that it applies.
 #[must_use]
 pub fn machine(
     partition: Partition,
-    store: Store,
-    splits: mpsc::UnboundedSender<SplitDone>,
-) -> Arc<dyn DurableMachine> {
+    store: PartitionStore,
+    splits: mpsc::UnboundedSender<AppliedSplit>,
+) -> Arc<dyn DurableStateMachine> {
     let work = Arc::new(Notify::new());
-    let wakeups = Wakeups { splits, work };
-    Arc::new(PartitionMachine::new(partition, store, wakeups))
+    let wakeups = StateMachineListeners { splits, work };
+    Arc::new(PartitionStateMachine::new(partition, store, wakeups))
 }
 
 /// Why a replica did not do what it was asked for. Only after `Unknown` may it have been done.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Refused {
+pub enum SimulatedReplicaError {
     /// This replica is not the partition's leader.
     NotLeader,
     /// The key is in another partition.
@@ -39,20 +43,22 @@ pub enum Refused {
     Unknown(String),
 }
 
-impl From<Refusal> for Refused {
-    fn from(refusal: Refusal) -> Refused {
+impl From<ReplicaRefusal> for SimulatedReplicaError {
+    fn from(refusal: ReplicaRefusal) -> SimulatedReplicaError {
         match refusal {
-            Refusal::NotLeader(_) => Refused::NotLeader,
-            Refusal::Elsewhere => Refused::Elsewhere,
-            Refusal::Invalid(why) | Refusal::Unavailable(why) => Refused::Unavailable(why),
-            Refusal::Unknown(why) => Refused::Unknown(why),
+            ReplicaRefusal::NotLeader(_) => SimulatedReplicaError::NotLeader,
+            ReplicaRefusal::Elsewhere => SimulatedReplicaError::Elsewhere,
+            ReplicaRefusal::Invalid(why) | ReplicaRefusal::Unavailable(why) => {
+                SimulatedReplicaError::Unavailable(why)
+            }
+            ReplicaRefusal::Unknown(why) => SimulatedReplicaError::Unknown(why),
         }
     }
 }
 
 /// The outcome of a write.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Written {
+pub enum SimulatedWriteOutcome {
     /// The write was applied.
     Done,
     /// The condition does not hold for the stored item.
@@ -61,18 +67,22 @@ pub enum Written {
 
 /// A running replica without a node or catalog, for simulations.
 #[derive(Clone)]
-pub struct SoleReplica {
-    replica: Arc<Replica>,
+pub struct StandaloneReplica {
+    replica: Arc<PartitionReplica>,
 }
 
-impl SoleReplica {
+impl StandaloneReplica {
     /// Wraps a partition whose Raft group is already running.
     #[must_use]
-    pub fn new(number: PartitionNumber, partition: Partition, group: HostedGroup) -> SoleReplica {
+    pub fn new(
+        number: PartitionNumber,
+        partition: Partition,
+        group: HostedGroup,
+    ) -> StandaloneReplica {
         // Pass false for whether the replica joined its group late. That flag affects only eventually consistent reads, which are
         // not simulated.
-        let replica = Arc::new(Replica::new(number, partition, group, false));
-        SoleReplica { replica }
+        let replica = Arc::new(PartitionReplica::new(number, partition, group, false));
+        StandaloneReplica { replica }
     }
 
     /// The replica's Raft group.
@@ -91,15 +101,15 @@ impl SoleReplica {
     ///
     /// # Errors
     /// If the replica refuses the read.
-    pub async fn get(&self, key: Item) -> Result<Option<Item>, Refused> {
-        let get = Op::Get {
+    pub async fn get(&self, key: Item) -> Result<Option<Item>, SimulatedReplicaError> {
+        let get = PartitionOp::Get {
             key,
             projection: None,
-            freshness: Freshness::Strong,
+            freshness: ReadConsistency::Strong,
         };
         match self.replica.answer(get).await? {
-            Answer::Item { item, .. } => Ok(item),
-            other => Err(Refused::Unavailable(format!("{other:?}"))),
+            PartitionResponse::Item { item, .. } => Ok(item),
+            other => Err(SimulatedReplicaError::Unavailable(format!("{other:?}"))),
         }
     }
 
@@ -107,17 +117,20 @@ impl SoleReplica {
     ///
     /// # Errors
     /// If the replica refuses the write, or the outcome is unknown.
-    pub async fn write(&self, write: WriteOp) -> Result<Written, Refused> {
-        let write = Op::Write {
+    pub async fn write(
+        &self,
+        write: WriteOp,
+    ) -> Result<SimulatedWriteOutcome, SimulatedReplicaError> {
+        let write = PartitionOp::Write {
             write: Box::new(write),
             images: true,
         };
         match self.replica.answer(write).await? {
-            Answer::Wrote(_) => Ok(Written::Done),
-            Answer::NotWritten(NotWritten::ConditionFailed { old }) => {
-                Ok(Written::ConditionFailed(old))
+            PartitionResponse::Wrote(_) => Ok(SimulatedWriteOutcome::Done),
+            PartitionResponse::NotWritten(WriteRejection::ConditionFailed { old }) => {
+                Ok(SimulatedWriteOutcome::ConditionFailed(old))
             }
-            other => Err(Refused::Unavailable(format!("{other:?}"))),
+            other => Err(SimulatedReplicaError::Unavailable(format!("{other:?}"))),
         }
     }
 
@@ -125,23 +138,27 @@ impl SoleReplica {
     ///
     /// # Errors
     /// If the replica refuses the request.
-    pub async fn plan_split(&self) -> Result<Option<SplitPlan>, Refused> {
-        self.replica.lead().await?;
+    pub async fn plan_split(&self) -> Result<Option<SplitPlan>, SimulatedReplicaError> {
+        self.replica.leader_term().await?;
         let planned = self.replica.partition.plan_split();
-        planned.map_err(|e| Refused::Unavailable(e.to_string()))
+        planned.map_err(|e| SimulatedReplicaError::Unavailable(e.to_string()))
     }
 
     /// Splits the partition at the hash position in `plan`. Does nothing if its range already ends before that position.
     ///
     /// # Errors
     /// If the split was refused, or its outcome is unknown.
-    pub async fn split(&self, plan: SplitPlan, right: PartitionNumber) -> Result<(), Refused> {
-        self.replica.lead().await?;
+    pub async fn split(
+        &self,
+        plan: SplitPlan,
+        right: PartitionNumber,
+    ) -> Result<(), SimulatedReplicaError> {
+        self.replica.leader_term().await?;
         let is_split = || self.replica.partition.spec().range.last < plan.at;
         if is_split() {
             return Ok(());
         }
-        let split = Effect::Split {
+        let split = PartitionEffect::Split {
             at: plan.at,
             right: PartitionId(right.0),
             right_items: plan.right_items,
@@ -151,6 +168,8 @@ impl SoleReplica {
         if is_split() {
             return Ok(());
         }
-        Err(Refused::Unavailable(String::from("it is not split")))
+        Err(SimulatedReplicaError::Unavailable(String::from(
+            "it is not split",
+        )))
     }
 }

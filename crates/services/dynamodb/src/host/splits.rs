@@ -17,15 +17,15 @@ use tokio::time::Instant;
 use quorate_base::NodeId;
 use quorate_control::{Catalog, CatalogError, Txn};
 use quorate_dynamo_store::{
-    Effect, Partition, PartitionId, PartitionStats, SplitPlan, StoreError, Taps,
+    ChangeConsumers, Partition, PartitionEffect, PartitionId, PartitionStats, SplitPlan, StoreError,
 };
 
-use crate::host::duties::{DutyError, LeaderContext};
-use crate::host::heat::{Cut, decide_cut};
-use crate::host::moves;
-use crate::host::replica::Replica;
-use crate::host::spread;
-use crate::messages::Refusal;
+use crate::host::leader_tasks::{LeaderTaskContext, LeaderTaskError};
+use crate::host::load_tracking::{HotSplitPoint, decide_cut};
+use crate::host::replica::PartitionReplica;
+use crate::host::replica_moves;
+use crate::host::split_leader;
+use crate::messages::ReplicaRefusal;
 use crate::model::{HashRange, IdCounter, PartitionNumber, PartitionRecord, PartitionState};
 
 /// How long a partition that cannot be split is left alone.
@@ -33,7 +33,7 @@ const INDIVISIBLE_FOR: Duration = Duration::from_secs(300);
 
 /// Why a partition is split.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reason {
+pub(crate) enum SplitReason {
     /// The partition is too large.
     Size,
     /// The partition's request load is too high.
@@ -43,42 +43,42 @@ pub(crate) enum Reason {
 /// Why the partition is to be split; none when it is not.
 pub(crate) fn reason(
     record: &PartitionRecord,
-    replica: &Replica,
+    replica: &PartitionReplica,
     stats: &PartitionStats,
     split_bytes: u64,
-) -> Option<Reason> {
+) -> Option<SplitReason> {
     let divisible = record.state == PartitionState::Serving
         && record.moving.is_none()
         && record.range.first < record.range.last;
     if !divisible {
         return None;
     }
-    let too_large = stats.bytes >= split_bytes && !is_hopeless(&replica.indivisible);
-    let too_hot = || replica.heat.is_hot() && !is_hopeless(&replica.indivisible_heat);
+    let too_large = stats.bytes >= split_bytes && !is_unsplittable(&replica.indivisible);
+    let too_hot = || replica.heat.is_hot() && !is_unsplittable(&replica.indivisible_heat);
     let reason = if too_large {
-        Reason::Size
+        SplitReason::Size
     } else if too_hot() {
-        Reason::Heat
+        SplitReason::Heat
     } else {
         return None;
     };
-    moves::is_settled(record, replica).then_some(reason)
+    replica_moves::is_settled(record, replica).then_some(reason)
 }
 
 /// Whether a recent attempt found the partition impossible to split, because all its items or its load are at one hash position.
-fn is_hopeless(found: &Mutex<Option<Instant>>) -> bool {
+fn is_unsplittable(found: &Mutex<Option<Instant>>) -> bool {
     let found = *found.lock().expect("no holder panics");
     found.is_some_and(|at| at.elapsed() < INDIVISIBLE_FOR)
 }
 
 /// Starts or resumes the split of a partition that this node leads.
 pub(crate) async fn drive(
-    reach: &LeaderContext,
-    replica: &Arc<Replica>,
+    reach: &LeaderTaskContext,
+    replica: &Arc<PartitionReplica>,
     record: &PartitionRecord,
-    reason: Reason,
-) -> Result<(), DutyError> {
-    replica.lead().await?;
+    reason: SplitReason,
+) -> Result<(), LeaderTaskError> {
+    replica.leader_term().await?;
     let (plan, right) = if let PartitionState::Splitting { at, right } = record.state {
         (measured(replica, at).await?, right)
     } else {
@@ -94,7 +94,7 @@ pub(crate) async fn drive(
     };
     let mut preferred = reach.own.clone();
     if replica.partition.spec().range.last >= plan.at {
-        let split = Effect::Split {
+        let split = PartitionEffect::Split {
             at: plan.at,
             right: PartitionId(right.0),
             right_items: plan.right_items,
@@ -103,45 +103,48 @@ pub(crate) async fn drive(
         if replica.partition.change_log().is_used() {
             // Advance the partition's clock before the split, by an update that changes no stream. Stream shards are timestamped by
             // that clock, which stands still while nobody writes.
-            replica.set_taps(Taps::default(), 0).await?;
+            replica.set_taps(ChangeConsumers::default(), 0).await?;
         }
-        let successor = spread::choose(reach, replica, record);
+        let successor = split_leader::choose(reach, replica, record);
         reach.replicas.note_successor(right, successor.as_ref());
         replica.command(&split).await?;
         // If the partition still covers the split point, the split command was refused or belonged to an earlier Raft term. The two
         // halves must then not be written to the catalog.
         if replica.partition.spec().range.last >= plan.at {
             let why = String::from("the split was not carried out");
-            return Err(Refusal::Unavailable(why).into());
+            return Err(ReplicaRefusal::Unavailable(why).into());
         }
         if let Some(successor) = successor {
-            preferred = spread::until_led(reach, right, successor).await;
+            preferred = split_leader::await_leader(reach, right, successor).await;
         }
     }
-    replica.heat.cool();
+    replica.heat.reset();
     publish(&reach.catalog, replica.number, plan.at, right, preferred).await
 }
 
 /// Chooses the split point, on a blocking thread; none if the partition cannot be split, or not yet.
-async fn plan(replica: &Arc<Replica>, reason: Reason) -> Result<Option<SplitPlan>, DutyError> {
+async fn plan(
+    replica: &Arc<PartitionReplica>,
+    reason: SplitReason,
+) -> Result<Option<SplitPlan>, LeaderTaskError> {
     match reason {
-        Reason::Size => {
+        SplitReason::Size => {
             let planned = read(replica, Partition::plan_split).await?;
             if planned.is_none() {
                 note_hopeless(&replica.indivisible);
             }
             Ok(planned)
         }
-        Reason::Heat => {
+        SplitReason::Heat => {
             let spec = replica.partition.spec();
             let range = HashRange {
                 first: spec.range.first,
                 last: spec.range.last,
             };
             match decide_cut(replica.heat.positions(), range) {
-                Cut::At(at) => Ok(Some(measured(replica, at).await?)),
-                Cut::Unknown => Ok(None),
-                Cut::Useless => {
+                HotSplitPoint::At(at) => Ok(Some(measured(replica, at).await?)),
+                HotSplitPoint::Unknown => Ok(None),
+                HotSplitPoint::Useless => {
                     tracing::info!(partition = %replica.number, "a partition is hot at one position");
                     note_hopeless(&replica.indivisible_heat);
                     Ok(None)
@@ -155,26 +158,26 @@ fn note_hopeless(found: &Mutex<Option<Instant>>) {
     *found.lock().expect("no holder panics") = Some(Instant::now());
 }
 
-async fn measured(replica: &Arc<Replica>, at: u64) -> Result<SplitPlan, DutyError> {
+async fn measured(replica: &Arc<PartitionReplica>, at: u64) -> Result<SplitPlan, LeaderTaskError> {
     read(replica, move |partition| partition.measure_split(at)).await
 }
 
 async fn read<T: Send + 'static>(
-    replica: &Arc<Replica>,
+    replica: &Arc<PartitionReplica>,
     read: impl FnOnce(&Partition) -> Result<T, StoreError> + Send + 'static,
-) -> Result<T, DutyError> {
+) -> Result<T, LeaderTaskError> {
     let partition = replica.partition.clone();
     let found = tokio::task::spawn_blocking(move || read(&partition)).await;
-    Ok(found.map_err(|e| Refusal::Unavailable(e.to_string()))??)
+    Ok(found.map_err(|e| ReplicaRefusal::Unavailable(e.to_string()))??)
 }
 
 /// Allocates a number for the split's right half, and records it with the split position in the catalog.
 async fn decide(
     catalog: &Catalog,
-    replica: &Replica,
+    replica: &PartitionReplica,
     at: u64,
-    reason: Reason,
-) -> Result<Option<(u64, PartitionNumber)>, DutyError> {
+    reason: SplitReason,
+) -> Result<Option<(u64, PartitionNumber)>, LeaderTaskError> {
     let id = replica.number.record_id();
     let counter = catalog.read::<IdCounter>(IdCounter::ID).await?;
     let read = catalog.read::<PartitionRecord>(&id).await?;
@@ -185,7 +188,7 @@ async fn decide(
         return Ok(Some((at, right)));
     }
     // Do not split during a replica move: the right half would begin with the wrong voters.
-    if read.record.moving.is_some() || !moves::is_settled(&read.record, replica) {
+    if read.record.moving.is_some() || !replica_moves::is_settled(&read.record, replica) {
         return Ok(None);
     }
     let mut numbers = counter.record.clone();
@@ -212,7 +215,7 @@ async fn publish(
     at: u64,
     right: PartitionNumber,
     preferred: NodeId,
-) -> Result<(), DutyError> {
+) -> Result<(), LeaderTaskError> {
     let read = catalog.read::<PartitionRecord>(&left.record_id()).await?;
     let Some(read) = read else {
         return Ok(());
@@ -224,7 +227,7 @@ async fn publish(
     }
     let Some(last_of_left) = at.checked_sub(1) else {
         let why = String::from("a split at the first position of all");
-        return Err(Refusal::Unavailable(why).into());
+        return Err(ReplicaRefusal::Unavailable(why).into());
     };
     let mut left_record = read.record.clone();
     left_record.began_with = Some(read.record.began_with.unwrap_or(read.record.range));

@@ -8,26 +8,28 @@ use std::sync::Arc;
 
 use crate::host::writes::EVALUATIONS_MAX;
 use quorate_base::UnixMillis;
-use quorate_dynamo_store::{Effect, TxnId, WriteError, WriteOp};
+use quorate_dynamo_store::{PartitionEffect, TxnId, WriteError, WriteOp};
 
-use crate::host::duties::DutyError;
-use crate::host::replica::Replica;
-use crate::host::settling::Settled;
-use crate::ledger;
-use crate::messages::{Answer, Decision, NotWritten, Op, Refusal};
-use crate::routing::PartitionCalls;
+use crate::host::leader_tasks::LeaderTaskError;
+use crate::host::proposals::ProposalOutcome;
+use crate::host::replica::PartitionReplica;
+use crate::messages::{
+    PartitionOp, PartitionResponse, ReplicaRefusal, TransactionDecision, WriteRejection,
+};
+use crate::routing::PartitionClient;
+use crate::transaction_ledger;
 
 /// The age of a transaction's lock after which the transaction's coordinator is presumed dead.
 const LOCK_OLD_MS: u64 = 2_000;
 
 /// Checks and locks the items of a transaction that are in this partition.
 pub(crate) async fn prepare(
-    replica: &Arc<Replica>,
+    replica: &Arc<PartitionReplica>,
     txn: TxnId,
     writes: &[WriteOp],
-) -> Result<Answer, Refusal> {
+) -> Result<PartitionResponse, ReplicaRefusal> {
     for _ in 0..EVALUATIONS_MAX {
-        let term = replica.lead().await?;
+        let term = replica.leader_term().await?;
         let keys: Result<Vec<_>, _> = writes.iter().map(|op| replica.key(op)).collect();
         let keys = keys?;
         let latch = replica.latch(&keys).await?;
@@ -51,75 +53,79 @@ pub(crate) async fn prepare(
             replica.heat.note_write(bytes, || Some(key.position()));
         }
         match settling.wait().await?.0 {
-            Settled::Done => {
+            ProposalOutcome::Done => {
                 let stamp_ms = now.max(replica.partition.change_log().clock_ms);
-                return Ok(Answer::Prepared(prepared.answers, stamp_ms));
+                return Ok(PartitionResponse::Prepared(prepared.answers, stamp_ms));
             }
             // A refusal means that another transaction locked an item first. Evaluate again, which reports that conflict.
-            Settled::Again | Settled::Refused => {}
+            ProposalOutcome::Again | ProposalOutcome::Refused => {}
         }
     }
-    Err(Refusal::Unavailable(String::from(
+    Err(ReplicaRefusal::Unavailable(String::from(
         "leadership or indexes changed while the transaction was prepared",
     )))
 }
 
-fn not_prepared(refused: Vec<Option<WriteError>>) -> Result<Answer, Refusal> {
+fn not_prepared(refused: Vec<Option<WriteError>>) -> Result<PartitionResponse, ReplicaRefusal> {
     let elsewhere = |e: &Option<WriteError>| matches!(e, Some(WriteError::WrongPartition));
     if refused.iter().any(elsewhere) {
-        return Err(Refusal::Elsewhere);
+        return Err(ReplicaRefusal::Elsewhere);
     }
-    let reasons = refused.into_iter().map(|e| e.map(NotWritten::from));
-    Ok(Answer::NotPrepared(reasons.collect()))
+    let reasons = refused.into_iter().map(|e| e.map(WriteRejection::from));
+    Ok(PartitionResponse::NotPrepared(reasons.collect()))
 }
 
 /// Applies a transaction's decision. Idempotent.
 pub(crate) async fn finish(
-    replica: &Replica,
+    replica: &PartitionReplica,
     txn: TxnId,
-    decision: Decision,
-) -> Result<(), Refusal> {
+    decision: TransactionDecision,
+) -> Result<(), ReplicaRefusal> {
     let effect = match decision {
-        Decision::Commit { stamp_ms } => Effect::CommitAt { txn, stamp_ms },
-        Decision::Abort => Effect::Abort { txn },
+        TransactionDecision::Commit { stamp_ms } => PartitionEffect::CommitAt { txn, stamp_ms },
+        TransactionDecision::Abort => PartitionEffect::Abort { txn },
     };
     replica.carry_out(&effect).await
 }
 
 /// Like `finish`, but also tells the coordinator which hash range this partition covered.
 pub(crate) async fn finish_at(
-    replica: &Replica,
+    replica: &PartitionReplica,
     txn: TxnId,
-    decision: Decision,
+    decision: TransactionDecision,
     position: u64,
-) -> Result<Answer, Refusal> {
+) -> Result<PartitionResponse, ReplicaRefusal> {
     finish(replica, txn, decision).await?;
     // A partition's hash range only shrinks, so the decision was applied to at least its current range.
     let range = replica.partition.spec().range;
     range
         .contains(position)
-        .then_some(Answer::Finished(range.last))
-        .ok_or(Refusal::Elsewhere)
+        .then_some(PartitionResponse::Finished(range.last))
+        .ok_or(ReplicaRefusal::Elsewhere)
 }
 
 /// Records a transaction's commit or abort decision unless one exists, and returns the recorded one. A commit is refused too long
 /// after the transaction began: an abort may have been recorded and have expired since.
 pub(crate) async fn decide(
-    replica: &Arc<Replica>,
+    replica: &Arc<PartitionReplica>,
     txn: TxnId,
-    wanted: Decision,
+    wanted: TransactionDecision,
     begun_ms: u64,
-) -> Result<Answer, Refusal> {
+) -> Result<PartitionResponse, ReplicaRefusal> {
     let now = UnixMillis::now().0;
-    let in_time = now.saturating_sub(begun_ms) < ledger::COMMIT_WITHIN_MS;
-    let decision = if in_time { wanted } else { Decision::Abort };
-    let write = ledger::decide(txn, decision, now / 1_000);
+    let in_time = now.saturating_sub(begun_ms) < transaction_ledger::COMMIT_WITHIN_MS;
+    let decision = if in_time {
+        wanted
+    } else {
+        TransactionDecision::Abort
+    };
+    let write = transaction_ledger::decide(txn, decision, now / 1_000);
     match replica.write(&write, false).await? {
-        Answer::Wrote(_) => Ok(Answer::Decided(decision)),
-        Answer::NotWritten(NotWritten::ConditionFailed { old: Some(old) }) => {
-            Ok(Answer::Decided(ledger::decided(&old)))
-        }
-        other => Err(Refusal::Unavailable(format!(
+        PartitionResponse::Wrote(_) => Ok(PartitionResponse::Decided(decision)),
+        PartitionResponse::NotWritten(WriteRejection::ConditionFailed { old: Some(old) }) => Ok(
+            PartitionResponse::Decided(transaction_ledger::decided(&old)),
+        ),
+        other => Err(ReplicaRefusal::Unavailable(format!(
             "the ledger answered {other:?}"
         ))),
     }
@@ -127,20 +133,20 @@ pub(crate) async fn decide(
 
 /// Resolves the transactions whose coordinators are gone: gets each one's decision from the internal table of decisions, and
 /// applies it to this partition.
-pub(crate) async fn end_old(
-    calls: &PartitionCalls,
-    replica: &Arc<Replica>,
-) -> Result<(), DutyError> {
-    replica.lead().await?;
+pub(crate) async fn resolve_abandoned(
+    calls: &PartitionClient,
+    replica: &Arc<PartitionReplica>,
+) -> Result<(), LeaderTaskError> {
+    replica.leader_term().await?;
     let now = UnixMillis::now().0;
     for lock in replica.partition.locks(now.saturating_sub(LOCK_OLD_MS))? {
-        let op = Op::Decide {
+        let op = PartitionOp::Decide {
             txn: lock.txn,
-            wanted: Decision::Abort,
+            wanted: TransactionDecision::Abort,
             begun_ms: lock.at_ms,
         };
-        let to = ledger::position(&ledger::decision_id(lock.txn)).into();
-        let Answer::Decided(decision) = calls.repeat(&to, op).await? else {
+        let to = transaction_ledger::position(&transaction_ledger::decision_id(lock.txn)).into();
+        let PartitionResponse::Decided(decision) = calls.send_idempotent(&to, op).await? else {
             continue;
         };
         tracing::info!(partition = %replica.number, ?decision, "ended a transaction whose coordinator is gone");

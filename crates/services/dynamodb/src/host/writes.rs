@@ -8,12 +8,14 @@ use tokio::time::Instant;
 
 use quorate_base::UnixMillis;
 use quorate_consensus::GroupError;
-use quorate_dynamo_store::{Effect, ItemKey, Latch, WriteAnswer, WriteError, WriteOp};
+use quorate_dynamo_store::{ItemKey, Latch, PartitionEffect, WriteAnswer, WriteError, WriteOp};
 
-use crate::host::machine::{CommandOutcome, command, fate};
-use crate::host::replica::{POLL_PAUSE, READS_MAX, Replica, not_done, unread};
-use crate::host::settling::{QUORUM_TIMEOUT, Settled, Settling, settled, settled_as};
-use crate::messages::{Answer, Refusal};
+use crate::host::proposals::{
+    PendingProposal, ProposalOutcome, QUORUM_TIMEOUT, settled, settled_as,
+};
+use crate::host::replica::{POLL_PAUSE, PartitionReplica, READS_MAX, not_executed, unread};
+use crate::host::state_machine::{CommandOutcome, command, decode_outcome};
+use crate::messages::{PartitionResponse, ReplicaRefusal};
 
 /// The most evaluations of one write. It is evaluated again if the term or the index definitions changed before the command was
 /// applied.
@@ -21,7 +23,7 @@ pub(crate) const EVALUATIONS_MAX: usize = 4;
 /// The polling interval while waiting for writes in flight.
 const DRAIN_PAUSE: Duration = Duration::from_millis(1);
 
-impl Replica {
+impl PartitionReplica {
     /// Writes one item: evaluates the operation, proposes its effect to the Raft group, and waits for the outcome.
     ///
     /// Writes of one item are pipelined. Once this write's command is queued, the next is evaluated on the item that it will
@@ -30,9 +32,9 @@ impl Replica {
         self: &Arc<Self>,
         op: &WriteOp,
         images: bool,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<PartitionResponse, ReplicaRefusal> {
         for _ in 0..EVALUATIONS_MAX {
-            let term = self.lead().await?;
+            let term = self.leader_term().await?;
             let key = self.key(op)?;
             let latch = self.latch(std::slice::from_ref(&key)).await?;
             let now = UnixMillis::now().0;
@@ -57,7 +59,7 @@ impl Replica {
                     let settling = self.submit(term, &effect, expected)?;
                     settling.with(wrote(evaluated.answer, images))
                 }
-                Err(WriteError::WrongPartition) => return Err(Refusal::Elsewhere),
+                Err(WriteError::WrongPartition) => return Err(ReplicaRefusal::Elsewhere),
                 Err(WriteError::OnTheirWay) => {
                     self.drain(&[key]).await?;
                     continue;
@@ -67,39 +69,39 @@ impl Replica {
                 Err(e) if on_expected => {
                     changes_nothing = true;
                     let settling = self.submit(term, &[], ())?;
-                    settling.with(Answer::NotWritten(e.into()))
+                    settling.with(PartitionResponse::NotWritten(e.into()))
                 }
-                Err(e) => return Ok(Answer::NotWritten(e.into())),
+                Err(e) => return Ok(PartitionResponse::NotWritten(e.into())),
             };
             drop(latch);
             let (settled, answer) = settling.wait().await?;
             match settled {
-                Settled::Done if on_expected && changes_nothing => {
+                ProposalOutcome::Done if on_expected && changes_nothing => {
                     // This write was evaluated on the result of an uncommitted one, which a preceding split or index change may
                     // have voided. A real Raft command would then be refused too, but a no-op is not, so check here.
                     if !self.partition.holds(&key) {
-                        return Err(Refusal::Elsewhere);
+                        return Err(ReplicaRefusal::Elsewhere);
                     }
                     if self.partition.revision() == revision {
                         return Ok(answer);
                     }
                 }
-                Settled::Done => return Ok(answer),
-                Settled::Again | Settled::Refused => {}
+                ProposalOutcome::Done => return Ok(answer),
+                ProposalOutcome::Again | ProposalOutcome::Refused => {}
             }
         }
-        Err(Refusal::Unavailable(String::from(
+        Err(ReplicaRefusal::Unavailable(String::from(
             "leadership or indexes changed during the write",
         )))
     }
 
     /// Waits until no write of these keys is in flight. Their latch blocks new ones.
-    pub(crate) async fn drain(&self, keys: &[ItemKey]) -> Result<(), Refusal> {
+    pub(crate) async fn drain(&self, keys: &[ItemKey]) -> Result<(), ReplicaRefusal> {
         let deadline = Instant::now() + QUORUM_TIMEOUT;
         while self.partition.expects(keys) {
             if Instant::now() >= deadline {
                 let why = "earlier writes of the item are not settled";
-                return Err(Refusal::Unavailable(why.to_owned()));
+                return Err(ReplicaRefusal::Unavailable(why.to_owned()));
             }
             tokio::time::sleep(DRAIN_PAUSE).await;
         }
@@ -107,29 +109,29 @@ impl Replica {
     }
 
     /// Re-evaluates a refused write as a strong read: a refusal reveals the state, so it must not be stale.
-    pub(crate) async fn confirmed<T>(&self, read: impl Fn() -> T) -> Result<T, Refusal> {
+    pub(crate) async fn confirmed<T>(&self, read: impl Fn() -> T) -> Result<T, ReplicaRefusal> {
         for _ in 0..READS_MAX {
             let permit = self.group.read_permit(QUORUM_TIMEOUT).await;
-            let permit = permit.map_err(not_done)?;
+            let permit = permit.map_err(not_executed)?;
             let found = read();
             if permit.still_valid() {
                 return Ok(found);
             }
         }
-        Err(Refusal::Unavailable(String::from(
+        Err(ReplicaRefusal::Unavailable(String::from(
             "the leader's lease ran out during the write",
         )))
     }
 
     /// The storage key of the item that this operation writes.
-    pub(crate) fn key(&self, op: &WriteOp) -> Result<ItemKey, Refusal> {
+    pub(crate) fn key(&self, op: &WriteOp) -> Result<ItemKey, ReplicaRefusal> {
         self.partition.key(op.key()).map_err(unread)
     }
 
     /// Acquires the latch of these keys.
-    pub(crate) async fn latch(&self, keys: &[ItemKey]) -> Result<Latch, Refusal> {
+    pub(crate) async fn latch(&self, keys: &[ItemKey]) -> Result<Latch, ReplicaRefusal> {
         let latch = self.partition.latch(keys).await;
-        latch.map_err(|e| Refusal::Unavailable(e.to_string()))
+        latch.map_err(|e| ReplicaRefusal::Unavailable(e.to_string()))
     }
 
     /// Queues a Raft command that was evaluated in the Raft term `term`. `held` is a guard on the item's key. It is dropped once
@@ -139,17 +141,22 @@ impl Replica {
         term: u64,
         effect: &[u8],
         held: T,
-    ) -> Result<Settling<()>, Refusal> {
-        let submitted = self.group.submit(command(term, effect)).map_err(not_done)?;
+    ) -> Result<PendingProposal<()>, ReplicaRefusal> {
+        let submitted = self
+            .group
+            .submit(command(term, effect))
+            .map_err(not_executed)?;
         let (sender, receiver) = oneshot::channel();
         let replica = self.clone();
         tokio::spawn(async move {
             let settled = match submitted.answer().await {
                 Ok(reply) => settled(&reply),
-                Err(GroupError::NotLeader(voter)) => Err(Refusal::NotLeader(voter.map(|v| v.node))),
-                Err(GroupError::Unavailable(why)) => Err(Refusal::Unknown(why)),
+                Err(GroupError::NotLeader(voter)) => {
+                    Err(ReplicaRefusal::NotLeader(voter.map(|v| v.node)))
+                }
+                Err(GroupError::Unavailable(why)) => Err(ReplicaRefusal::Unknown(why)),
             };
-            let unknown = matches!(settled, Err(Refusal::Unknown(_)));
+            let unknown = matches!(settled, Err(ReplicaRefusal::Unknown(_)));
             // Ignore a send error: the caller may have stopped waiting for the outcome.
             let _ = sender.send(settled);
             if unknown {
@@ -157,19 +164,22 @@ impl Replica {
             }
             drop(held);
         });
-        Ok(Settling {
+        Ok(PendingProposal {
             settled: receiver,
             answer: (),
         })
     }
 
     /// Proposes a Raft command that does not depend on any state that was read.
-    pub(crate) async fn command(&self, effect: &Effect) -> Result<Settled, Refusal> {
-        let term = self.lead().await?;
+    pub(crate) async fn command(
+        &self,
+        effect: &PartitionEffect,
+    ) -> Result<ProposalOutcome, ReplicaRefusal> {
+        let term = self.leader_term().await?;
         self.propose(term, effect.encode()).await
     }
 
-    async fn propose(&self, term: u64, effect: Vec<u8>) -> Result<Settled, Refusal> {
+    async fn propose(&self, term: u64, effect: Vec<u8>) -> Result<ProposalOutcome, ReplicaRefusal> {
         settled_as(self.outcome(term, effect).await?)
     }
 
@@ -178,12 +188,14 @@ impl Replica {
         &self,
         term: u64,
         effect: Vec<u8>,
-    ) -> Result<CommandOutcome, Refusal> {
+    ) -> Result<CommandOutcome, ReplicaRefusal> {
         let command = command(term, &effect);
         match self.group.propose(command, QUORUM_TIMEOUT).await {
-            Ok(reply) => fate(&reply).map_err(|e| Refusal::Unknown(e.to_string())),
-            Err(GroupError::NotLeader(voter)) => Err(Refusal::NotLeader(voter.map(|v| v.node))),
-            Err(GroupError::Unavailable(why)) => Err(Refusal::Unknown(why)),
+            Ok(reply) => decode_outcome(&reply).map_err(|e| ReplicaRefusal::Unknown(e.to_string())),
+            Err(GroupError::NotLeader(voter)) => {
+                Err(ReplicaRefusal::NotLeader(voter.map(|v| v.node)))
+            }
+            Err(GroupError::Unavailable(why)) => Err(ReplicaRefusal::Unknown(why)),
         }
     }
 
@@ -204,12 +216,12 @@ impl Replica {
 }
 
 /// The reply to a write, without item images unless they were requested.
-pub(super) fn wrote(mut answer: WriteAnswer, images: bool) -> Answer {
+pub(super) fn wrote(mut answer: WriteAnswer, images: bool) -> PartitionResponse {
     if !images {
         answer.old = None;
         answer.new = None;
         answer.updated_old = None;
         answer.updated_new = None;
     }
-    Answer::Wrote(Box::new(answer))
+    PartitionResponse::Wrote(Box::new(answer))
 }

@@ -5,8 +5,8 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_control::{Dated, Record};
-use quorate_dynamo_store::{PartitionId, Sequence, TapId};
+use quorate_control::{Record, TimestampedEvent};
+use quorate_dynamo_store::{ChangeConsumerId, ChangeSequence, PartitionId};
 
 use crate::model::{StreamView, TableNumber, TableRecord};
 
@@ -38,7 +38,7 @@ pub enum BackupState {
 
 /// A base backup: a fuzzy copy of all items, taken while writes continue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Base {
+pub(crate) struct BaseBackup {
     /// The number of the attempt that made this base backup. It names the base backup's folder in the archive.
     pub(crate) attempt: u64,
     pub(crate) files: u64,
@@ -53,38 +53,38 @@ pub(crate) struct Base {
 
 /// The position and time up to which a DynamoDB backup's change log is archived.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LogEnd {
+pub(crate) struct ArchivedLogEnd {
     /// For each partition, the sequence number of the next change to archive.
-    pub(crate) places: Vec<(PartitionId, Sequence)>,
+    pub(crate) places: Vec<(PartitionId, ChangeSequence)>,
     /// The log has every change with a timestamp below this.
     pub(crate) settled_ms: u64,
 }
 
 /// The archived files of a DynamoDB backup: its full copies of the items (base backups), and its change log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Chain {
+pub(crate) struct BackupChain {
     /// How many base backups were begun. Only the last one can still be completed and used.
     pub(crate) attempts: u64,
     /// The base backups, oldest first.
-    pub(crate) bases: Vec<Base>,
+    pub(crate) bases: Vec<BaseBackup>,
     /// The numbers of the backup's archived change log files.
     pub(crate) log: Range<u64>,
-    pub(crate) end: LogEnd,
+    pub(crate) end: ArchivedLogEnd,
 }
 
-impl Chain {
+impl BackupChain {
     /// Whether all that happened up to a point in time is archived.
     pub(crate) fn reaches(&self, point_in_time: UnixMillis) -> bool {
         self.end.settled_ms > point_in_time.0
     }
 
     /// The base backup that leaves the least log to read for a point in time.
-    pub(crate) fn base_for(&self, point_in_time: UnixMillis) -> Option<&Base> {
+    pub(crate) fn base_for(&self, point_in_time: UnixMillis) -> Option<&BaseBackup> {
         self.bases.iter().rfind(|base| base.from <= point_in_time)
     }
 
     /// A copy of this backup's file list, without the base backups that no restore to `earliest` or later needs.
-    pub(crate) fn since(&self, earliest: UnixMillis) -> Chain {
+    pub(crate) fn since(&self, earliest: UnixMillis) -> BackupChain {
         let first = self.base_for(earliest).map_or(0, |base| base.attempt);
         let mut kept = self.clone();
         kept.bases.retain(|base| base.attempt >= first);
@@ -99,7 +99,7 @@ pub struct Backup {
     pub table_name: String,
     /// The table's record as the backup saved it.
     pub(crate) table: TableRecord,
-    pub(crate) tap: TapId,
+    pub(crate) tap: ChangeConsumerId,
     /// The kind of backup.
     pub kind: BackupKind,
     /// The DynamoDB backup's lifecycle state.
@@ -107,7 +107,7 @@ pub struct Backup {
     /// The backup's point in time; for a continuous backup, the earliest. None until every partition captures changes for it.
     #[serde(rename = "moment")]
     pub(crate) point_in_time: Option<UnixMillis>,
-    pub(crate) chain: Chain,
+    pub(crate) chain: BackupChain,
     /// The table's item count and size when it was deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) final_size: Option<(u64, u64)>,
@@ -135,7 +135,7 @@ impl Backup {
             kind,
             state: BackupState::Open,
             point_in_time: None,
-            chain: Chain::default(),
+            chain: BackupChain::default(),
             final_size: None,
             damaged_attempt: None,
             trouble: None,
@@ -144,7 +144,7 @@ impl Backup {
 
     /// A backup's id, which is the last part of its ARN.
     #[must_use]
-    pub fn id_of(table: TableNumber, tap: TapId) -> String {
+    pub fn id_of(table: TableNumber, tap: ChangeConsumerId) -> String {
         format!("{:014}-{:08x}", tap.0, table.0)
     }
 
@@ -203,7 +203,7 @@ pub struct BackupPoint {
 
 /// The source of the initial items of a table that is being created.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Filling {
+pub enum InitialItemsSource {
     /// The table's initial items are restored from a backup.
     Restore {
         /// The backup to restore the table from, and the point in time within it.
@@ -215,7 +215,7 @@ pub enum Filling {
         /// For disaster recovery: the table's stream and continuous backup, which are re-enabled only after the restore so that
         /// they do not capture its writes.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        resumes: Option<Resumed>,
+        resumes: Option<SettingsToReenable>,
     },
     /// The table's initial items come from the import with this id.
     Import(String),
@@ -225,7 +225,7 @@ pub enum Filling {
 
 /// The stream and the continuous backup to re-enable on a table after a disaster recovery restore.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Resumed {
+pub struct SettingsToReenable {
     pub(crate) stream: Option<StreamView>,
     pub(crate) recovery: Option<BackupKind>,
     /// The time from which the ids of the re-enabled stream and backup derive. It is the same in every restore attempt, as
@@ -233,7 +233,7 @@ pub struct Resumed {
     pub(crate) since: UnixMillis,
 }
 
-impl Resumed {
+impl SettingsToReenable {
     /// Re-enables a table's stream and continuous backup. Returns the backup to write with it.
     pub(crate) fn begin(&self, name: &str, table: &mut TableRecord) -> Option<Backup> {
         if let Some(view) = self.stream {
@@ -263,7 +263,7 @@ impl Record for FailedRestore {
     const VERSION: u32 = 1;
 }
 
-impl Dated for FailedRestore {
+impl TimestampedEvent for FailedRestore {
     fn at(&self) -> UnixMillis {
         self.at
     }
@@ -275,7 +275,7 @@ mod tests {
 
     #[test]
     fn the_base_before_the_earliest_point_in_time_is_kept() {
-        let base = |attempt, from| Base {
+        let base = |attempt, from| BaseBackup {
             attempt,
             files: 1,
             items: 0,
@@ -283,9 +283,9 @@ mod tests {
             from: UnixMillis(from),
             log: 0..0,
         };
-        let chain = Chain {
+        let chain = BackupChain {
             bases: vec![base(1, 5), base(3, 100), base(4, 200)],
-            ..Chain::default()
+            ..BackupChain::default()
         };
         for (earliest, kept) in [(0, 3), (99, 3), (100, 2), (199, 2), (9_000, 1)] {
             assert_eq!(

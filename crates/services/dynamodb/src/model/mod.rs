@@ -1,32 +1,38 @@
 //! DynamoDB's catalog records: tables and the placement of their partitions. Items are never there.
 
 mod backup;
-mod contributors;
-mod deleted;
-mod global;
+mod change_consumers;
+mod contributor_insights;
+mod deleted_table;
+mod export_import;
+mod global_settings;
+mod global_table;
 mod ids;
-mod moves;
 mod partition;
+pub(crate) mod partition_spec;
+mod replica_moves;
 mod schema;
-mod shared_settings;
-pub(crate) mod spec;
 mod table;
-mod taps;
-mod transfer;
 
-pub use backup::{Backup, BackupKind, BackupPoint, BackupState, FailedRestore, Filling, Resumed};
-pub(crate) use backup::{Base, Chain, DAY_MS, DAYS_MAX, LogEnd};
-pub use contributors::{ContributorInsights, ContributorRule, Ranking};
-pub(crate) use deleted::{deleted_id, is_deleted, name_of};
-pub use global::Global;
+pub(crate) use backup::{ArchivedLogEnd, BackupChain, BaseBackup, DAY_MS, DAYS_MAX};
+pub use backup::{
+    Backup, BackupKind, BackupPoint, BackupState, FailedRestore, InitialItemsSource,
+    SettingsToReenable,
+};
+pub use change_consumers::{StreamView, TableChangeConsumers, TableStream};
+pub use contributor_insights::{ContributorInsights, ContributorRanking, ContributorRule};
+pub(crate) use deleted_table::{deleted_id, is_deleted, name_of};
+pub(crate) use export_import::{
+    Export, ExportImportJob, ExportImportTotals, ExportOrImport, Import, IncrementalExport,
+    S3Location,
+};
+pub(crate) use global_settings::{ReadThroughputOverrides, ReplicaOverrides};
+pub use global_table::GlobalTableState;
 pub use ids::{IdCounter, IndexNumber, PartitionNumber, TableNumber};
-pub use moves::{HomeId, Move, MoveStage, NodeHome, ReplicaRole};
 pub use partition::{HashRange, PartitionRecord, PartitionState};
-pub(crate) use shared_settings::{Overrides, Reads};
+pub use replica_moves::{DataFolderId, NodeDataFolder, ReplicaMove, ReplicaMoveStage, ReplicaRole};
 pub use table::{
-    AttributeDefinition, Billing, GlobalIndex, IndexFill, IndexStatus, KeyElement, KeyRole,
-    LocalIndex, Projection, TableClass, TableRecord, TableStatus, Throughput, TimeToLive,
+    AttributeDefinition, Billing, GlobalIndex, IndexBackfillMethod, IndexStatus, KeyElement,
+    KeyRole, LocalIndex, Projection, TableClass, TableRecord, TableStatus, Throughput, TimeToLive,
     TtlStatus,
 };
-pub use taps::{Stream, StreamView, TableTaps};
-pub(crate) use transfer::{BucketPlace, Export, Import, Increment, Tally, Transfer, TransferKind};

@@ -8,7 +8,7 @@ use quorate_base::NodeId;
 use quorate_control::Record;
 
 use crate::model::ids::{IndexNumber, PartitionNumber, TableNumber};
-use crate::model::moves::{HomeId, Move, MoveStage, ReplicaRole};
+use crate::model::replica_moves::{DataFolderId, ReplicaMove, ReplicaMoveStage, ReplicaRole};
 
 /// Hash positions from `first` to `last`, both included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -102,7 +102,7 @@ pub struct PartitionRecord {
     /// For each node, the id of the data folder in which its replica was created. A node whose folder has another id has lost the
     /// data, and must rebuild its replica.
     #[serde(default)]
-    pub homes: BTreeMap<NodeId, HomeId>,
+    pub homes: BTreeMap<NodeId, DataFolderId>,
     /// The partition's initial replicas, if they have changed since.
     #[serde(default)]
     pub founders: Vec<NodeId>,
@@ -111,7 +111,7 @@ pub struct PartitionRecord {
     pub joined: BTreeSet<NodeId>,
     /// The replica move in progress, if any.
     #[serde(default)]
-    pub moving: Option<Move>,
+    pub moving: Option<ReplicaMove>,
     /// The new partitions that a bulk load is creating on this partition's nodes. They replace this partition once they are loaded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub successors: Vec<PartitionNumber>,
@@ -140,8 +140,10 @@ impl PartitionRecord {
         };
         let mut wanted = self.replicas.clone();
         match moving.stage {
-            MoveStage::Leaving => wanted.retain(|n| *n != moving.leaves && *n != moving.joins),
-            MoveStage::Joining => {
+            ReplicaMoveStage::Leaving => {
+                wanted.retain(|n| *n != moving.leaves && *n != moving.joins)
+            }
+            ReplicaMoveStage::Joining => {
                 wanted.retain(|n| *n != moving.leaves);
                 if !wanted.contains(&moving.joins) {
                     wanted.push(moving.joins.clone());
@@ -159,7 +161,7 @@ impl PartitionRecord {
     }
 
     /// The partitions that a split or a bulk load is creating on this partition's nodes, and that have no record yet.
-    pub(crate) fn offspring(&self) -> impl Iterator<Item = PartitionNumber> {
+    pub(crate) fn pending_children(&self) -> impl Iterator<Item = PartitionNumber> {
         let right = match self.state {
             PartitionState::Splitting { right, .. } => Some(right),
             PartitionState::Creating | PartitionState::Serving => None,
@@ -169,9 +171,9 @@ impl PartitionRecord {
 
     /// The role that this node's replica has in the partition's Raft group, given that the node's data folder has the id `home`.
     #[must_use]
-    pub fn role_of(&self, node: &NodeId, home: HomeId) -> ReplicaRole {
+    pub fn role_of(&self, node: &NodeId, home: DataFolderId) -> ReplicaRole {
         if let Some(moving) = self.moving.as_ref().filter(|m| m.joins == *node) {
-            let now = moving.stage == MoveStage::Joining && moving.home == home;
+            let now = moving.stage == ReplicaMoveStage::Joining && moving.home == home;
             return if now {
                 ReplicaRole::Joins
             } else {
@@ -193,9 +195,9 @@ impl PartitionRecord {
     pub fn moved_on(&self) -> Option<PartitionRecord> {
         let moving = self.moving.as_ref()?;
         let mut next = self.clone();
-        if moving.stage == MoveStage::Leaving {
-            next.moving = Some(Move {
-                stage: MoveStage::Joining,
+        if moving.stage == ReplicaMoveStage::Leaving {
+            next.moving = Some(ReplicaMove {
+                stage: ReplicaMoveStage::Joining,
                 ..moving.clone()
             });
             return Some(next);

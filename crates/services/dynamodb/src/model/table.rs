@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
-use quorate_control::{Record, Stored, Txn};
+use quorate_control::{Record, StoredRecord, Txn};
 use quorate_dynamo_lang::ScalarType;
 
-use crate::model::contributors::ContributorInsights;
+use crate::model::contributor_insights::ContributorInsights;
 use crate::model::ids::{IdCounter, IndexNumber, TableNumber};
-use crate::model::{Filling, Global, TableTaps};
+use crate::model::{GlobalTableState, InitialItemsSource, TableChangeConsumers};
 
 /// AWS's `TableStatus`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,7 +40,7 @@ pub enum IndexStatus {
 
 /// How a GSI that is added to a table is backfilled.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum IndexFill {
+pub enum IndexBackfillMethod {
     /// The table's partitions backfill the GSI by sending their existing items as ordinary index updates.
     #[default]
     Logged,
@@ -51,9 +51,9 @@ pub enum IndexFill {
     Seeded,
 }
 
-impl IndexFill {
+impl IndexBackfillMethod {
     fn is_logged(&self) -> bool {
-        *self == IndexFill::Logged
+        *self == IndexBackfillMethod::Logged
     }
 }
 
@@ -124,8 +124,8 @@ pub struct GlobalIndex {
     /// Whether existing items are still being backfilled.
     pub backfilling: bool,
     /// The backfill method. It matters only while the index is being created in a table that serves.
-    #[serde(default, skip_serializing_if = "IndexFill::is_logged")]
-    pub fill: IndexFill,
+    #[serde(default, skip_serializing_if = "IndexBackfillMethod::is_logged")]
+    pub fill: IndexBackfillMethod,
     /// The GSI's provisioned, maximum on-demand and warm throughput.
     pub throughput: Throughput,
 }
@@ -247,14 +247,14 @@ pub struct TableRecord {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub contributor_insights: Vec<ContributorInsights>,
     /// The consumers of the table's changes: its streams and its backups.
-    #[serde(default, skip_serializing_if = "TableTaps::is_unused")]
-    pub taps: TableTaps,
+    #[serde(default, skip_serializing_if = "TableChangeConsumers::is_unused")]
+    pub taps: TableChangeConsumers,
     /// The source of the table's initial items, while they are being loaded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub filling: Option<Filling>,
+    pub filling: Option<InitialItemsSource>,
     /// The table's global table state, while it has replicas in other regions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub global: Option<Box<Global>>,
+    pub global: Option<Box<GlobalTableState>>,
 }
 
 impl TableRecord {
@@ -275,7 +275,7 @@ impl TableRecord {
     /// The GSIs that await their bulk load. The table's partitions keep their updates queued meanwhile.
     pub(crate) fn awaiting_seeds(&self) -> impl Iterator<Item = &GlobalIndex> {
         self.unlogged_indexes()
-            .filter(|index| index.fill == IndexFill::AwaitsSeeds)
+            .filter(|index| index.fill == IndexBackfillMethod::AwaitsSeeds)
     }
 
     pub(crate) fn awaits_seeds_of(&self, number: IndexNumber) -> bool {
@@ -283,7 +283,7 @@ impl TableRecord {
     }
 
     /// Ends a GSI's wait for its bulk load. Returns false if it was not waiting.
-    pub(crate) fn end_seeding(&mut self, number: IndexNumber, fill: IndexFill) -> bool {
+    pub(crate) fn end_seeding(&mut self, number: IndexNumber, fill: IndexBackfillMethod) -> bool {
         let awaits = self.awaits_seeds_of(number);
         let mut indexes = self.global_indexes.iter_mut();
         let index = indexes.find(|index| awaits && index.number == number);
@@ -292,7 +292,7 @@ impl TableRecord {
 
     /// A new table with the same schema and settings, except those that AWS never copies to a restored table or a global table
     /// replica.
-    pub(crate) fn copy(&self, filling: Filling, now: UnixMillis) -> TableRecord {
+    pub(crate) fn copy(&self, filling: InitialItemsSource, now: UnixMillis) -> TableRecord {
         TableRecord {
             table_id: quorate_base::new_uuid(),
             status: TableStatus::Creating,
@@ -305,7 +305,7 @@ impl TableRecord {
             resource_policy_revision: 0,
             former_key_regions: self.key_regions(),
             contributor_insights: Vec::new(),
-            taps: TableTaps::default(),
+            taps: TableChangeConsumers::default(),
             filling: Some(filling),
             global: None,
             ..self.clone()
@@ -316,7 +316,7 @@ impl TableRecord {
     pub(crate) fn insertion(
         &mut self,
         name: &str,
-        read: Option<&Stored<IdCounter>>,
+        read: Option<&StoredRecord<IdCounter>>,
         with: impl FnOnce(&TableRecord) -> Txn,
     ) -> Txn {
         let mut counter = read.map(|r| r.record.clone()).unwrap_or_default();

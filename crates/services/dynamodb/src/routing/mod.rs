@@ -3,14 +3,14 @@
 //! Owns the routing table of one process: what the catalog says, and what was learnt from answers. It is never wrong for long: a
 //! node refuses a misrouted request, and the next refresh from the catalog corrects the route.
 
-mod calls;
-mod eventual;
-mod extents;
-mod recent;
+mod change_log_extents;
+mod eventual_reads;
+mod partition_client;
+mod recent_writes;
 mod routes;
-mod silent;
+mod unresponsive_nodes;
 
-pub(crate) use calls::{Destination, Position};
-pub use calls::{PartitionCalls, RouteError};
-pub use eventual::EventualReads;
-pub use routes::{PartitionRoute, Routes, TableRoute, Target};
+pub use eventual_reads::EventualReadPolicy;
+pub(crate) use partition_client::{PartitionAddress, TableHashPosition};
+pub use partition_client::{PartitionClient, RouteError};
+pub use routes::{PartitionRoute, ReplicaAddress, RoutingTable, TableRoute};

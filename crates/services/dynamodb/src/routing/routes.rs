@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, RwLock};
 
 use quorate_base::{NodeId, Revision};
-use quorate_control::{CatalogError, Mirror, NodeRecord, Stored, View};
+use quorate_control::{CatalogError, CatalogTableCache, NodeRecord, StoredRecord, View};
 use quorate_wire::access::{Policy, PolicyKind};
 
 use crate::model::{HashRange, IndexNumber, PartitionNumber, PartitionRecord, TableRecord};
@@ -17,7 +17,7 @@ const READS_IN_A_ROW: usize = 16;
 
 /// A replica's node and RPC address.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Target {
+pub struct ReplicaAddress {
     /// The node that hosts the partition's replica.
     pub node: NodeId,
     /// The node's RPC address.
@@ -32,7 +32,7 @@ pub struct PartitionRoute {
     /// The partition's hash range.
     pub range: HashRange,
     /// The partition's replicas whose nodes have registered an address.
-    pub replicas: Vec<Target>,
+    pub replicas: Vec<ReplicaAddress>,
     /// The index of the replica that is believed to lead.
     leader: AtomicUsize,
     /// Selects the replica for the next eventually consistent read.
@@ -54,7 +54,7 @@ impl PartitionRoute {
     }
 
     /// After the replica at index `tried` failed as the leader, presumes that the next replica leads.
-    pub fn doubt(&self, tried: usize) {
+    pub fn presume_next_leader(&self, tried: usize) {
         // Advance only if no other caller has changed the cached leader meanwhile.
         let next = (tried + 1) % self.replicas.len().max(1);
         let _ = self
@@ -74,7 +74,7 @@ impl PartitionRoute {
 #[derive(Debug, Clone)]
 pub struct TableRoute {
     /// The table's catalog record.
-    pub table: Arc<Stored<TableRecord>>,
+    pub table: Arc<StoredRecord<TableRecord>>,
     policy: OnceLock<Arc<Policy>>,
     partitions: BTreeMap<IndexNumber, Vec<Arc<PartitionRoute>>>,
 }
@@ -107,29 +107,29 @@ impl TableRoute {
 
 /// The routing table's state: the routes, and the catalog records that they were built from.
 #[derive(Default)]
-struct State {
+struct RoutingTableState {
     revision: Revision,
     tables: HashMap<String, Arc<TableRoute>>,
     partitions: HashMap<PartitionNumber, Arc<PartitionRoute>>,
-    table_records: Mirror<TableRecord>,
-    partition_records: Mirror<PartitionRecord>,
-    nodes: Mirror<NodeRecord>,
+    table_records: CatalogTableCache<TableRecord>,
+    partition_records: CatalogTableCache<PartitionRecord>,
+    nodes: CatalogTableCache<NodeRecord>,
     /// The ids of records whose routes have to be rebuilt. They outlast a refresh that fails.
     stale_tables: BTreeSet<String>,
     stale_partitions: BTreeSet<String>,
 }
 
 /// The routing table of one region.
-pub struct Routes {
+pub struct RoutingTable {
     view: View,
-    state: RwLock<State>,
+    state: RwLock<RoutingTableState>,
 }
 
-impl Routes {
+impl RoutingTable {
     /// Creates a DynamoDB routing table that is built from this catalog view.
     #[must_use]
-    pub fn new(view: View) -> Routes {
-        Routes {
+    pub fn new(view: View) -> RoutingTable {
+        RoutingTable {
             view,
             state: RwLock::default(),
         }
@@ -154,7 +154,7 @@ impl Routes {
         self.read(|state| state.partitions.get(&number).cloned())
     }
 
-    fn read<T>(&self, read: impl FnOnce(&State) -> T) -> Result<T, CatalogError> {
+    fn read<T>(&self, read: impl FnOnce(&RoutingTableState) -> T) -> Result<T, CatalogError> {
         let state = self.state.read().expect("no holder panics");
         if state.revision == self.view.revision() {
             return Ok(read(&state));
@@ -166,13 +166,13 @@ impl Routes {
     }
 }
 
-impl State {
+impl RoutingTableState {
     fn refresh(&mut self, view: &View) -> Result<(), CatalogError> {
         let revision = view.revision();
         self.table_records.refresh_with(view, |table| {
             self.stale_tables.insert(table.id.clone());
         })?;
-        let mut mark = |partition: &Stored<PartitionRecord>| {
+        let mut mark = |partition: &StoredRecord<PartitionRecord>| {
             self.stale_partitions.insert(partition.id.clone());
             self.stale_tables
                 .insert(partition.record.table_name.clone());
@@ -233,19 +233,19 @@ impl State {
 fn route_of(
     number: PartitionNumber,
     record: &PartitionRecord,
-    nodes: &Mirror<NodeRecord>,
+    nodes: &CatalogTableCache<NodeRecord>,
     earlier: Option<&PartitionRoute>,
 ) -> PartitionRoute {
     // Include a replica that is still joining: it may lead already.
     let joins = record.moving.iter().map(|moving| &moving.joins);
     let joins = joins.filter(|node| !record.replicas.contains(node));
-    let replicas: Vec<Target> = record
+    let replicas: Vec<ReplicaAddress> = record
         .replicas
         .iter()
         .chain(joins)
         .filter_map(|node| {
             let stored = nodes.get(node.as_str())?;
-            Some(Target {
+            Some(ReplicaAddress {
                 node: node.clone(),
                 address: stored.record.address,
             })

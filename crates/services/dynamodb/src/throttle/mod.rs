@@ -5,14 +5,14 @@
 //!
 //! Owns the arithmetic and the drawing. Must not know what an operation is or what AWS calls a refusal.
 
-mod bucket;
-mod limits;
+mod gateway_limiter;
+mod token_bucket;
 
-pub(crate) use crate::messages::{Draw, Drawn, Limit, Side};
+pub(crate) use crate::messages::{CapacityGrant, CapacityRequest, ThroughputKind, ThroughputLimit};
 
-pub(crate) use bucket::Buckets;
-pub(crate) use limits::Key;
-pub use limits::Limits;
+pub(crate) use gateway_limiter::ThroughputLimitKey;
+pub use gateway_limiter::ThroughputLimiter;
+pub(crate) use token_bucket::TableTokenBuckets;
 
 /// One capacity unit, in thousandths. Fractions are needed because a read can cost half a unit.
 pub(crate) const UNIT: u64 = 1_000;

@@ -1,10 +1,10 @@
 //! Reads a cache node's assignment from the catalog, and updates the cache's record.
 
-use quorate_control::{CatalogError, Stored, Txn, retry};
+use quorate_control::{CatalogError, StoredRecord, Txn, retry};
 
-use crate::agent::host::AgentHost;
+use crate::agent::dependencies::AgentHost;
 use crate::events;
-use crate::model::{Cache, Member, MemberNumber, Shard, ShardNumber};
+use crate::model::{Cache, MemberNumber, Shard, ShardMember, ShardNumber};
 
 /// Identifies one cache node: its cache, its shard and its number in the shard.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,12 +39,12 @@ impl MemberId {
         })
     }
 
-    pub(crate) fn in_cache<'a>(&self, cache: &'a Cache) -> Option<(&'a Shard, &'a Member)> {
+    pub(crate) fn in_cache<'a>(&self, cache: &'a Cache) -> Option<(&'a Shard, &'a ShardMember)> {
         let shard = cache.topology.shards.get(&self.shard)?;
         Some((shard, shard.members.get(&self.member)?))
     }
 
-    pub(crate) fn in_cache_mut<'a>(&self, cache: &'a mut Cache) -> Option<&'a mut Member> {
+    pub(crate) fn in_cache_mut<'a>(&self, cache: &'a mut Cache) -> Option<&'a mut ShardMember> {
         let shard = cache.topology.shards.get_mut(&self.shard)?;
         shard.members.get_mut(&self.member)
     }
@@ -71,7 +71,10 @@ impl AgentHost {
     }
 
     /// The record of a cache node's cache, from the local catalog view. None unless the node is assigned to this host.
-    pub(crate) fn cache_of(&self, id: &MemberId) -> Result<Option<Stored<Cache>>, CatalogError> {
+    pub(crate) fn cache_of(
+        &self,
+        id: &MemberId,
+    ) -> Result<Option<StoredRecord<Cache>>, CatalogError> {
         Ok(self
             .catalog
             .view()
@@ -90,13 +93,13 @@ impl AgentHost {
     /// cache is gone.
     pub(crate) async fn change(
         &self,
-        cache: &Stored<Cache>,
+        cache: &StoredRecord<Cache>,
         event: Option<&str>,
         change: impl Fn(&mut Cache),
     ) -> Result<(), CatalogError> {
         retry(|| async {
             let read = self.catalog.read::<Cache>(&cache.id).await?;
-            let same = |r: &Stored<Cache>| r.record.resource_id == cache.record.resource_id;
+            let same = |r: &StoredRecord<Cache>| r.record.resource_id == cache.record.resource_id;
             let Some(read) = read.filter(same) else {
                 return Ok(());
             };

@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Endpoint, Stored, Txn};
+use quorate_control::{CatalogError, Endpoint, StoredRecord, Txn};
 
-use crate::agent::driver::StepError;
-use crate::agent::host::AgentHost;
-use crate::decide::endpoints::{ObservedState, Sights, decide_endpoints};
+use crate::agent::dependencies::AgentHost;
+use crate::agent::reconcile_loop::ReconcileError;
+use crate::decide::endpoints::{ObservedMemberState, ObservedMemberStates, decide_endpoints};
 use crate::events;
 use crate::model::{Cache, MemberNumber, ShardNumber};
 
 /// A shard's newly elected primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Election {
+pub(crate) struct ElectedPrimary {
     pub(crate) shard: ShardNumber,
-    pub(crate) leader: MemberNumber,
+    pub(crate) elected: MemberNumber,
     /// Sentinel's configuration epoch, or the cluster's.
     pub(crate) config_epoch: u64,
 }
@@ -24,9 +24,9 @@ impl AgentHost {
     /// Records an election's result: the new primary, epoch, endpoints and event, in one transaction.
     pub(crate) async fn take_over(
         &self,
-        cache: &Stored<Cache>,
-        election: Election,
-    ) -> Result<(), StepError> {
+        cache: &StoredRecord<Cache>,
+        election: ElectedPrimary,
+    ) -> Result<(), ReconcileError> {
         let number = election.shard;
         let known = cache.record.topology.shards.get(&number);
         if known.is_none_or(|shard| election.config_epoch <= shard.elected) {
@@ -38,14 +38,14 @@ impl AgentHost {
         };
         let mut record = read.record.clone();
         let cluster = record.settings.cluster_mode;
-        let new = election.leader;
+        let new = election.elected;
         let shard = record.topology.shards.get_mut(&number);
         let Some(old) = shard.and_then(|s| s.follow_election(new, election.config_epoch, cluster))
         else {
             return Ok(());
         };
         let mut txn = Txn::new().replace(&read, &record);
-        let sights = Sights::from([((number, old), ObservedState::Away)]);
+        let sights = ObservedMemberStates::from([((number, old), ObservedMemberState::Away)]);
         let endpoints = self.catalog.view().list::<Endpoint>()?;
         let endpoints: BTreeMap<_, _> = endpoints.into_iter().map(|e| (e.id.clone(), e)).collect();
         let present = endpoints

@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 
 use quorate_base::Epoch;
 use quorate_engines::memcached::RunningMemcached;
-use quorate_engines::redis::{Accounts, RedisTls, RunningRedis, ServerInfo};
+use quorate_engines::redis::{RedisAclUsers, RedisServerInfo, RedisTls, RunningRedis};
 use quorate_engines::{EngineProcess, ExitKind};
 
-use crate::agent::front::OpenFront;
-use crate::agent::in_sync::SyncNotes;
-use crate::agent::memory::MemoryNotes;
-use crate::decide::whole::{becomes_whole, may_be_promoted};
+use crate::agent::front_proxy::RunningFrontProxy;
+use crate::agent::memory_limit::AppliedMemoryLimit;
+use crate::agent::sync_replication::SyncReplicationState;
+use crate::decide::data_completeness::{becomes_whole, may_be_promoted};
 use crate::model::Durability;
-use crate::offerings::Directive;
+use crate::offerings::ConfigDirective;
 
 /// The timeout for an engine's clean shutdown.
 pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -28,7 +28,7 @@ pub(crate) fn priority(promotable: bool) -> &'static str {
 }
 
 /// A running cache server process.
-pub(crate) enum Server {
+pub(crate) enum CacheServerProcess {
     /// Redis or Valkey.
     Redis(Box<RunningRedis>),
     /// A running Memcached server.
@@ -36,26 +36,26 @@ pub(crate) enum Server {
 }
 
 /// A running engine, with its applied configuration and last observed state.
-pub(crate) struct Engine {
-    pub(crate) server: Server,
+pub(crate) struct RunningEngine {
+    pub(crate) server: CacheServerProcess,
     /// The address at which clients reach the cache server.
     pub(crate) listen: SocketAddr,
     /// The proxy (front) that listens on the client address instead of the engine, if any.
-    pub(crate) front: Option<OpenFront>,
+    pub(crate) front: Option<RunningFrontProxy>,
     /// Whether the engine connects to other members with TLS.
     pub(crate) tls: RedisTls,
     /// The durability setting that the cache server was started with.
     pub(crate) durable: Option<Durability>,
-    pub(crate) sync: SyncNotes,
-    pub(crate) memory: MemoryNotes,
+    pub(crate) sync: SyncReplicationState,
+    pub(crate) memory: AppliedMemoryLimit,
     pub(crate) started: u32,
     /// The configuration directives that the cache server was started with, and those that it was last given.
-    pub(crate) started_with: Vec<Directive>,
-    pub(crate) directives: Vec<Directive>,
+    pub(crate) started_with: Vec<ConfigDirective>,
+    pub(crate) directives: Vec<ConfigDirective>,
     /// The accounts that may log in; Memcached has none.
-    pub(crate) accounts: Option<Accounts>,
+    pub(crate) accounts: Option<RedisAclUsers>,
     /// The engine's INFO from the last poll.
-    pub(crate) info: Option<ServerInfo>,
+    pub(crate) info: Option<RedisServerInfo>,
     /// The primary from which the server replicates, as far as its agent knows; none if the server is a primary.
     pub(crate) role: Option<SocketAddr>,
     /// When the server's replication role was last changed from outside, as by a Sentinel, and the shard's failover epoch at that
@@ -78,9 +78,9 @@ pub(crate) struct Engine {
     pub(crate) has_epoch: u64,
 }
 
-impl Engine {
+impl RunningEngine {
     /// Records a Redis server's `INFO`. `is_primary` says whether the catalog names this server as its shard's primary.
-    pub(crate) fn note_info(&mut self, info: ServerInfo, epoch: Epoch, is_primary: bool) {
+    pub(crate) fn note_info(&mut self, info: RedisServerInfo, epoch: Epoch, is_primary: bool) {
         let follows = info.replica.as_ref().and_then(|replica| replica.primary);
         self.promotable = may_be_promoted(self.promotable, self.role.is_none(), &info);
         if follows != self.role {
@@ -93,7 +93,7 @@ impl Engine {
     }
 
     /// Whether the engine still awaits a full sync from its primary, and so has incomplete data.
-    pub(crate) fn begins(&self) -> bool {
+    pub(crate) fn awaits_full_sync(&self) -> bool {
         self.role.is_some() && !self.is_whole
     }
 
@@ -107,15 +107,15 @@ impl Engine {
     /// The running Redis or Valkey server; none for Memcached.
     pub(crate) fn redis(&self) -> Option<&RunningRedis> {
         match &self.server {
-            Server::Redis(redis) => Some(redis),
-            Server::Memcached(_) => None,
+            CacheServerProcess::Redis(redis) => Some(redis),
+            CacheServerProcess::Memcached(_) => None,
         }
     }
 
     pub(crate) fn process(&self) -> &EngineProcess {
         match &self.server {
-            Server::Redis(redis) => redis.process(),
-            Server::Memcached(memcached) => memcached.process(),
+            CacheServerProcess::Redis(redis) => redis.process(),
+            CacheServerProcess::Memcached(memcached) => memcached.process(),
         }
     }
 

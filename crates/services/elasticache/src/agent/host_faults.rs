@@ -2,16 +2,16 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_control::Stored;
-use quorate_engines::Deadline;
+use quorate_control::StoredRecord;
+use quorate_engines::LeaseDeadline;
 use quorate_engines::sentinel::BUSY_MAX_MS;
 
-use super::silence::ANSWER_WAIT;
-use crate::agent::driver::StepError;
-use crate::agent::marker::Marker;
-use crate::agent::member::Member;
-use crate::decide::in_sync::responsive;
-use crate::decide::withdrawal::{ReplicaCounts, Withdrawal, decide_withdrawal};
+use super::dead_or_busy::ANSWER_WAIT;
+use crate::agent::marker_file::MemberMarkerFile;
+use crate::agent::member_state::LocalMember;
+use crate::agent::reconcile_loop::ReconcileError;
+use crate::decide::in_sync_replicas::responsive;
+use crate::decide::unhealthy_host::{ReplicaCounts, UnhealthyHostAction, decide_withdrawal};
 use crate::events;
 use crate::model::{Cache, EngineState, Shard};
 
@@ -23,12 +23,15 @@ const CATCH_UP: Duration = Duration::from_secs(5);
 const FROZEN_MAX: Duration = Duration::from_millis(BUSY_MAX_MS as u64);
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
-impl Member {
+impl LocalMember {
     /// Marks data from before a disk rollback as incomplete, as after a crash without an append-only file.
-    pub(super) async fn distrust_older_disk(&self, cache: &Stored<Cache>) -> Result<(), StepError> {
+    pub(super) async fn distrust_older_disk(
+        &self,
+        cache: &StoredRecord<Cache>,
+    ) -> Result<(), ReconcileError> {
         let timeline = self.host.disk_timeline();
         let Some(older) =
-            Marker::read(&self.root)?.filter(|marker| marker.disk_timeline != timeline)
+            MemberMarkerFile::read(&self.root)?.filter(|marker| marker.disk_timeline != timeline)
         else {
             return Ok(());
         };
@@ -36,7 +39,7 @@ impl Member {
         let message =
             format!("The disk of {name} is older than it was: other nodes' data takes precedence");
         self.host.record_event(cache, &message).await?;
-        Ok(Marker::new(older.incarnation, older.port)
+        Ok(MemberMarkerFile::new(older.incarnation, older.port)
             .on_disk(timeline)
             .write(&self.root)?)
     }
@@ -51,9 +54,9 @@ impl Member {
             return false;
         }
         match self.withdrawal(shard).await {
-            Withdrawal::Keep => return true,
-            Withdrawal::Freeze if self.freeze_until_return().await => return true,
-            Withdrawal::Freeze | Withdrawal::Kill => {}
+            UnhealthyHostAction::Keep => return true,
+            UnhealthyHostAction::Freeze if self.freeze_until_return().await => return true,
+            UnhealthyHostAction::Freeze | UnhealthyHostAction::Kill => {}
         }
         if let Some(engine) = &self.engine {
             tracing::warn!(member = %self.id.folder(), "a cache engine is killed, as its node has withdrawn");
@@ -70,31 +73,31 @@ impl Member {
 
     /// Decides whether a host that has declared itself unhealthy kills, freezes or keeps this cache server. Only a primary without
     /// an append-only file is spared.
-    async fn withdrawal(&mut self, shard: &Shard) -> Withdrawal {
+    async fn withdrawal(&mut self, shard: &Shard) -> UnhealthyHostAction {
         let in_memory = self
             .engine
             .as_ref()
             .filter(|engine| engine.durable.is_none());
         let Some(redis) = in_memory.and_then(|engine| engine.redis()) else {
-            return Withdrawal::Kill;
+            return UnhealthyHostAction::Kill;
         };
         // An engine that does not answer may hang on its disk, and must make way for a failover.
         let Ok(Ok(info)) = tokio::time::timeout(ANSWER_WAIT, redis.client().info()).await else {
-            return Withdrawal::Kill;
+            return UnhealthyHostAction::Kill;
         };
         if info.replica.is_some() {
-            return Withdrawal::Kill;
+            return UnhealthyHostAction::Kill;
         }
         let withdrawal = decide_withdrawal(ReplicaCounts {
             placed: shard.replicas().count(),
             connected: info.followers.len(),
             responsive: responsive(shard, &info.followers).len(),
         });
-        if withdrawal == Withdrawal::Keep {
+        if withdrawal == UnhealthyHostAction::Keep {
             self.last_copy_at = Some(Instant::now());
         }
         if self.last_copy_at.is_some_and(|at| at.elapsed() < CATCH_UP) {
-            return Withdrawal::Keep;
+            return UnhealthyHostAction::Keep;
         }
         withdrawal
     }
@@ -115,7 +118,7 @@ impl Member {
             // after the deadline, so keep moving the deadline.
             engine
                 .process()
-                .set_lease(Some(Deadline::after(Duration::ZERO)));
+                .set_lease(Some(LeaseDeadline::after(Duration::ZERO)));
             tokio::time::sleep(POLL_EVERY).await;
         }
         false

@@ -5,14 +5,14 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
 use quorate_base::NodeId;
-use quorate_control::{CatalogError, Stored, View};
-use quorate_engines::logs::{EngineLog, Excerpt, LogFolder};
+use quorate_control::{CatalogError, StoredRecord, View};
+use quorate_engines::logs::{EngineLogKind, LogExcerpt, LogFolder};
 use quorate_engines::redis::RedisClient;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::assignment::member_folder;
-use super::host::AgentHost;
+use super::dependencies::AgentHost;
 use crate::events::member_name;
 use crate::model::{Cache, LogDestination};
 
@@ -22,7 +22,7 @@ const SLOW_ENTRIES_MAX: &str = "512";
 const CLIENTS_MAX: usize = 256;
 
 /// A SLOWLOG entry: id, time, duration in microseconds, command arguments, and the client's address and name.
-type SlowEntry = (u64, u64, u64, Vec<Vec<u8>>, String, String);
+type SlowLogEntry = (u64, u64, u64, Vec<Vec<u8>>, String, String);
 
 /// The engine log or the slow log of one cache node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ impl CacheLog {
     /// Lists all logs that have delivery configured, with their nodes and destinations.
     pub fn all(view: &View) -> Result<Vec<(CacheLog, NodeId, LogDestination)>, CatalogError> {
         let mut all = Vec::new();
-        for Stored { id, record, .. } in view.table::<Cache>()?.iter() {
+        for StoredRecord { id, record, .. } in view.table::<Cache>()?.iter() {
             for log in &record.settings.log_delivery {
                 for (&shard, members) in &record.topology.shards {
                     all.extend(members.members.iter().filter_map(|(&number, member)| {
@@ -126,7 +126,7 @@ impl CacheLog {
     }
 
     /// Formats a slow log entry. As at AWS, keys and values are left out.
-    fn slow_line(&self, (id, at, micros, words, client, name): SlowEntry) -> String {
+    fn slow_line(&self, (id, at, micros, words, client, name): SlowLogEntry) -> String {
         let command = format!(
             "{} ({} more arguments)",
             words
@@ -147,32 +147,32 @@ impl CacheLog {
 }
 
 /// Reads the logs of a node's members.
-pub struct CacheLogs {
+pub struct CacheLogReader {
     host: Arc<AgentHost>,
     clients: Mutex<BTreeMap<CacheLog, Arc<RedisClient>>>,
 }
 
-impl CacheLogs {
+impl CacheLogReader {
     /// Creates the reader of the engine logs and slow logs of this host's cache nodes.
-    pub fn new(host: Arc<AgentHost>) -> CacheLogs {
-        CacheLogs {
+    pub fn new(host: Arc<AgentHost>) -> CacheLogReader {
+        CacheLogReader {
             host,
             clients: Mutex::default(),
         }
     }
 
     /// Reads the log entries after the position `after`, one per line.
-    pub async fn read(&self, log: CacheLog, after: (u64, u64)) -> Result<Excerpt, String> {
+    pub async fn read(&self, log: CacheLog, after: (u64, u64)) -> Result<LogExcerpt, String> {
         if log.log_type == "slow-log" {
             return self.read_slow(&log, after).await;
         }
         let folder = LogFolder::new(&self.host.config.folder, &log.folder)
             .ok_or("no member has this name")?;
         let excerpt = folder
-            .excerpt(EngineLog::Cache, after)
+            .excerpt(EngineLogKind::Cache, after)
             .await
             .map_err(|error| error.to_string())?;
-        Ok(Excerpt {
+        Ok(LogExcerpt {
             text: excerpt
                 .text
                 .lines()
@@ -200,7 +200,7 @@ impl CacheLogs {
         let (cache, address) = cache.zip(log.address).ok_or("the member does not run")?;
         let client = self
             .host
-            .reach(&cache.record, address)
+            .peer_client(&cache.record, address)
             .map_err(|error| error.to_string())?;
         Ok(clients
             .entry(log.clone())
@@ -208,13 +208,13 @@ impl CacheLogs {
             .clone())
     }
 
-    async fn read_slow(&self, log: &CacheLog, after: (u64, u64)) -> Result<Excerpt, String> {
+    async fn read_slow(&self, log: &CacheLog, after: (u64, u64)) -> Result<LogExcerpt, String> {
         let client = self.client(log)?;
         let request = async {
             Ok((
                 client.ask::<String>(&["INFO", "server"]).await?,
                 client
-                    .ask::<Vec<SlowEntry>>(&["SLOWLOG", "GET", SLOW_ENTRIES_MAX])
+                    .ask::<Vec<SlowLogEntry>>(&["SLOWLOG", "GET", SLOW_ENTRIES_MAX])
                     .await?,
             ))
         };
@@ -233,7 +233,7 @@ impl CacheLogs {
         let next = if after.0 == run { after.1 } else { 0 };
         entries.retain(|entry| entry.0 >= next);
         entries.reverse();
-        Ok(Excerpt {
+        Ok(LogExcerpt {
             end: (run, entries.last().map_or(next, |entry| entry.0 + 1)),
             dropped: entries
                 .first()

@@ -25,11 +25,11 @@ const BUSY_PAUSE: Duration = Duration::from_millis(2);
 /// The amount by which Memcached may exceed its memory limit. It gives each of its 64 slab classes one page beyond the limit.
 const OVERDRAFT_BYTES: u64 = 64 << 20;
 
-struct Connection(BufReader<UnixStream>);
+struct MemcachedConnection(BufReader<UnixStream>);
 
-impl Connection {
-    async fn open(socket: &Path) -> io::Result<Connection> {
-        Ok(Connection(BufReader::new(
+impl MemcachedConnection {
+    async fn open(socket: &Path) -> io::Result<MemcachedConnection> {
+        Ok(MemcachedConnection(BufReader::new(
             UnixStream::connect(socket).await?,
         )))
     }
@@ -146,7 +146,7 @@ pub(crate) async fn limit_memory(
 ) -> io::Result<(u64, u64)> {
     let until = Instant::now() + SHRINK_MAX;
     let limiting = async {
-        let mut server = Connection::open(socket).await?;
+        let mut server = MemcachedConnection::open(socket).await?;
         let (mut used, mut largest) = server.allocated().await?;
         let limit = decide(used);
         let answer = server
@@ -173,7 +173,7 @@ pub(crate) async fn limit_memory(
 
 /// Writes all items to a file. Each is as it was at some point during the call.
 pub(crate) async fn save(socket: &Path, target: &Path) -> io::Result<()> {
-    let mut server = Connection::open(socket).await?;
+    let mut server = MemcachedConnection::open(socket).await?;
     // Memcached's LRU crawler holds locks while its client reads slowly. So list all keys before reading any value.
     let listing = target.with_extension("keys");
     let mut keys = BufWriter::new(File::create(&listing).await?);

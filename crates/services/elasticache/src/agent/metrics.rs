@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_engines::redis::RedisClient;
 use quorate_engines::{EngineError, HostUsage};
-use quorate_metrics::{Recorder, Subject};
+use quorate_metrics::{MetricRecorder, MetricSubject};
 
-use crate::agent::engine::{Engine, Server};
-use crate::agent::member::Member;
-use crate::agent::user_counts::{COMMAND_METRICS, OwnConnections, command_totals};
+use crate::agent::client_statistics::{COMMAND_METRICS, InternalConnectionCounter, command_totals};
+use crate::agent::engine::{CacheServerProcess, RunningEngine};
+use crate::agent::member_state::LocalMember;
 use crate::model::{Cache, CacheKind, Shard};
 use crate::offerings::find_node_type;
 
@@ -70,30 +70,30 @@ const LAG_POLL: Duration = Duration::from_millis(10);
 
 /// A snapshot of an engine's statistics.
 #[derive(Default)]
-struct Reading(BTreeMap<String, f64>);
+struct EngineStatsSample(BTreeMap<String, f64>);
 
 /// The state that a cache node keeps between its once-a-minute metric measurements.
 #[derive(Default)]
-pub(crate) struct Measured {
+pub(crate) struct MetricsState {
     /// The start of the minute that is to be reported next.
     minute_s: Option<u64>,
-    last: Option<(Instant, Reading)>,
+    last: Option<(Instant, EngineStatsSample)>,
     lag: JoinSet<()>,
-    own: OwnConnections,
+    own: InternalConnectionCounter,
     /// The connections to the primary and to this replica for measuring replication lag. They are reused, or the `NewConnections`
     /// metric would count them.
     lag_clients: Option<([SocketAddr; 2], Arc<[RedisClient; 2]>)>,
 }
 
-impl Reading {
+impl EngineStatsSample {
     async fn of(
-        engine: &Engine,
+        engine: &RunningEngine,
         cache: &Cache,
-        own: &mut OwnConnections,
-    ) -> Result<Reading, EngineError> {
+        own: &mut InternalConnectionCounter,
+    ) -> Result<EngineStatsSample, EngineError> {
         let mut figures = BTreeMap::new();
         match &engine.server {
-            Server::Memcached(server) => {
+            CacheServerProcess::Memcached(server) => {
                 let stats = server.stats().await?;
                 figures.extend(stats.get("curr_connections").map(|all| {
                     (
@@ -104,7 +104,7 @@ impl Reading {
                 figures.extend(stats.into_iter().map(|(name, value)| (name, value as f64)));
                 own.total = server.polls();
             }
-            Server::Redis(server) => {
+            CacheServerProcess::Redis(server) => {
                 let info: String = server.client().ask(&["INFO"]).await?;
                 let fields = || info.lines().filter_map(|line| line.split_once(':'));
                 figures.extend(fields().filter_map(|(name, value)| {
@@ -142,12 +142,12 @@ impl Reading {
             ("resident".into(), usage.memory_bytes),
             ("swap".into(), usage.swap_bytes),
         ]);
-        Ok(Reading(figures))
+        Ok(EngineStatsSample(figures))
     }
 
     fn figures(
         &self,
-        before: &Reading,
+        before: &EngineStatsSample,
         seconds: f64,
         cache: &Cache,
         host: &HostUsage,
@@ -203,16 +203,16 @@ impl Reading {
     }
 
     /// The increase of these counters since `before`. None after a user has reset the statistics.
-    fn rise(&self, before: &Reading, fields: &[&str]) -> Option<f64> {
+    fn rise(&self, before: &EngineStatsSample, fields: &[&str]) -> Option<f64> {
         Some(self.sum(fields)? - before.sum(fields).unwrap_or(0.0)).filter(|rise| *rise >= 0.0)
     }
 
     /// Records the metrics for each kind of command. As at AWS, a kind of command has no metrics until its first use.
     fn record_commands(
         &self,
-        before: &Reading,
-        recorder: &Recorder,
-        subjects: &[Subject],
+        before: &EngineStatsSample,
+        recorder: &MetricRecorder,
+        subjects: &[MetricSubject],
         at_s: u64,
     ) {
         for (name, _) in COMMAND_METRICS
@@ -246,9 +246,9 @@ impl Reading {
     }
 }
 
-impl Member {
+impl LocalMember {
     /// Reports the cache node's CloudWatch metrics after each full minute. A failure only leaves a gap in the metrics.
-    pub(crate) async fn report_metrics(&mut self, cache: &Stored<Cache>, shard: &Shard) {
+    pub(crate) async fn report_metrics(&mut self, cache: &StoredRecord<Cache>, shard: &Shard) {
         let now_s = self.host.recorder.period().0;
         if let Some(at_s) = self
             .measured
@@ -261,8 +261,12 @@ impl Member {
         }
     }
 
-    fn subjects(&self, Stored { id, record, .. }: &Stored<Cache>, shard: &Shard) -> Vec<Subject> {
-        let all = Subject::new("AWS/ElastiCache");
+    fn subjects(
+        &self,
+        StoredRecord { id, record, .. }: &StoredRecord<Cache>,
+        shard: &Shard,
+    ) -> Vec<MetricSubject> {
+        let all = MetricSubject::new("AWS/ElastiCache");
         let number = self.id.member.0;
         let (cluster, node) = match record.kind {
             _ if record.settings.serverless.is_some() => return vec![all.with("clusterId", id)],
@@ -289,7 +293,7 @@ impl Member {
 
     async fn measure(
         &mut self,
-        cache: &Stored<Cache>,
+        cache: &StoredRecord<Cache>,
         shard: &Shard,
         at_s: u64,
     ) -> Result<(), EngineError> {
@@ -302,17 +306,17 @@ impl Member {
             .as_ref()
             .is_none_or(|(at, _)| *at <= engine.since)
         {
-            self.measured.own = OwnConnections::default();
+            self.measured.own = InternalConnectionCounter::default();
             self.measured.lag_clients = None;
         }
-        let now = Reading::of(engine, &cache.record, &mut self.measured.own).await?;
+        let now = EngineStatsSample::of(engine, &cache.record, &mut self.measured.own).await?;
         let host = HostUsage::read().map_err(EngineError::io("measure the host"))?;
         let (since, before) = self
             .measured
             .last
             .take()
             .filter(|(at, _)| *at > engine.since)
-            .unwrap_or((engine.process().started(), Reading::default()));
+            .unwrap_or((engine.process().started(), EngineStatsSample::default()));
         let figures = now.figures(&before, since.elapsed().as_secs_f64(), &cache.record, &host);
         let subjects = self.subjects(cache, shard);
         self.host.recorder.sample(&subjects, at_s, &figures);
@@ -324,7 +328,7 @@ impl Member {
     fn measure_lag(
         &mut self,
         cache: &Cache,
-        subjects: Vec<Subject>,
+        subjects: Vec<MetricSubject>,
         at_s: u64,
     ) -> Result<(), EngineError> {
         let recorder = self.host.recorder.clone();
@@ -336,8 +340,8 @@ impl Member {
             let clients = match self.measured.lag_clients.take() {
                 Some((kept, clients)) if kept == ends => clients,
                 _ => Arc::new([
-                    self.host.reach(cache, primary)?,
-                    self.host.reach(cache, engine.listen)?,
+                    self.host.peer_client(cache, primary)?,
+                    self.host.peer_client(cache, engine.listen)?,
                 ]),
             };
             self.measured.lag_clients = Some((ends, clients.clone()));

@@ -2,35 +2,37 @@
 
 use std::collections::BTreeMap;
 
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 
 use crate::agent::assignment::MemberId;
-use crate::agent::driver::StepError;
-use crate::agent::engine::{Engine, Server};
-use crate::agent::member::Member;
-use crate::agent::wanted;
-use crate::decide::fit::is_within_limit;
+use crate::agent::desired_config;
+use crate::agent::engine::{CacheServerProcess, RunningEngine};
+use crate::agent::member_state::LocalMember;
+use crate::agent::reconcile_loop::ReconcileError;
+use crate::decide::memory_fit::is_within_limit;
 use crate::events;
-use crate::model::{Cache, Member as MemberRecord, Order, ParametersApplied, settings_digest};
-use crate::offerings::Directive;
+use crate::model::{
+    Cache, CacheOperation, ParameterApplyState, ShardMember as MemberRecord, settings_digest,
+};
+use crate::offerings::ConfigDirective;
 
-impl Member {
+impl LocalMember {
     /// Applies the cache's current parameters and user accounts to its server. Returns a message about those that the server
     /// refuses.
     pub(super) async fn apply(
         &mut self,
-        stored: &Stored<Cache>,
+        stored: &StoredRecord<Cache>,
         record: &MemberRecord,
-    ) -> Result<Option<String>, StepError> {
+    ) -> Result<Option<String>, ReconcileError> {
         let view = self.host.catalog.view();
         let cache = &stored.record;
         let Some(engine) = &mut self.engine else {
             return Ok(None);
         };
-        let set = wanted::group_settings(view, cache)?;
-        let mut directives = wanted::directives(cache, &set);
+        let set = desired_config::group_settings(view, cache)?;
+        let mut directives = desired_config::directives(cache, &set);
         engine.bound_loss(&mut directives);
-        let at_start = |all: &[Directive]| {
+        let at_start = |all: &[ConfigDirective]| {
             Vec::from_iter(all.iter().filter(|directive| !directive.live).cloned())
         };
         let pending_reboot = at_start(&directives) != at_start(&engine.started_with);
@@ -40,13 +42,13 @@ impl Member {
             directives.retain(|new| engine.directives.iter().any(|known| known.name == new.name));
         }
         let eviction = engine.eviction_by(&directives);
-        engine.give(directives).await;
+        engine.apply_directives(directives).await;
         let mut accounts_refused = None;
         // Read the revision of the cache's users before the users themselves. The accounts sent to the server are then at least as
         // new as that revision.
-        let users = wanted::users_revision(view, cache)?;
-        if let Server::Redis(redis) = &engine.server {
-            let accounts = wanted::accounts(view, cache)?;
+        let users = desired_config::users_revision(view, cache)?;
+        if let CacheServerProcess::Redis(redis) = &engine.server {
+            let accounts = desired_config::accounts(view, cache)?;
             if engine.accounts.as_ref() != Some(&accounts) {
                 match redis.set_accounts(&accounts).await {
                     Ok(()) => engine.accounts = Some(accounts),
@@ -62,13 +64,13 @@ impl Member {
         if refused != refused_before {
             self.report_refused(stored).await?;
         }
-        let applied = ParametersApplied {
+        let applied = ParameterApplyState {
             digest: settings_digest(&set),
             pending_reboot,
             front,
             generation: cache.settings.serverless.as_ref().map(|it| it.generation),
             has_failed: !set.is_empty() && (!refused.is_empty() || accounts_refused.is_some()),
-            without_effect: wanted::without_effect(cache, &set),
+            without_effect: desired_config::without_effect(cache, &set),
             users: if accounts_refused.is_some() {
                 record.parameters.users
             } else {
@@ -88,10 +90,10 @@ impl Member {
     /// Records the applied parameters, and emits an event for each ineffective one that is not already in `reported`.
     async fn note_parameters(
         &self,
-        stored: &Stored<Cache>,
+        stored: &StoredRecord<Cache>,
         reported: &BTreeMap<String, String>,
-        applied: &ParametersApplied,
-    ) -> Result<(), StepError> {
+        applied: &ParameterApplyState,
+    ) -> Result<(), ReconcileError> {
         let member = events::member_name(&stored.id, &stored.record, self.id.shard, self.id.member);
         let new = applied
             .without_effect
@@ -111,14 +113,14 @@ impl Member {
 }
 
 fn awaits_restart(cache: &Cache, id: &MemberId, record: &MemberRecord, started: u32) -> bool {
-    let is_own = |order: &Order| matches!(order, Order::Reboot(shard, members) if *shard == id.shard && members.contains(&id.member));
+    let is_own = |order: &CacheOperation| matches!(order, CacheOperation::Reboot(shard, members) if *shard == id.shard && members.contains(&id.member));
     record.restarts != started || cache.orders.iter().any(is_own)
 }
 
-impl Engine {
+impl RunningEngine {
     /// The event for a new memory limit that a primary's keys exceed. Reserving memory is how users shrink a cache that evicts by
     /// design, so it is not refused.
-    fn eviction_by(&self, directives: &[Directive]) -> Option<String> {
+    fn eviction_by(&self, directives: &[ConfigDirective]) -> Option<String> {
         let limit = directives.iter().find(|it| it.name == "maxmemory")?;
         let is_new = self.role.is_none() && !self.directives.contains(limit);
         let (used, limit) = (self.info.as_ref()?.memory_bytes, limit.value.parse().ok()?);
@@ -132,8 +134,8 @@ impl Engine {
     }
 
     /// Applies to a running Redis server the configuration directives that have changed and need no restart.
-    async fn give(&mut self, directives: Vec<Directive>) {
-        let Server::Redis(redis) = &self.server else {
+    async fn apply_directives(&mut self, directives: Vec<ConfigDirective>) {
+        let CacheServerProcess::Redis(redis) = &self.server else {
             return;
         };
         for directive in directives

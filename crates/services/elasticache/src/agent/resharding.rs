@@ -11,15 +11,17 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use quorate_control::Stored;
-use quorate_engines::redis::{ClusterNode, ClusterNodeId, RedisClient, SlotOrder};
+use quorate_control::StoredRecord;
+use quorate_engines::redis::{ClusterNode, ClusterNodeId, RedisClient, SetSlotState};
 
-use crate::agent::driver::StepError;
-use crate::agent::engine::Engine;
-use crate::agent::member::Member;
-use crate::agent::wanted::group_settings;
-use crate::decide::cluster::MOVES_MAX;
-use crate::decide::fit::{decide_space, free_memory, keep_slots, memory_limit, resharding_limit};
+use crate::agent::desired_config::group_settings;
+use crate::agent::engine::RunningEngine;
+use crate::agent::member_state::LocalMember;
+use crate::agent::reconcile_loop::ReconcileError;
+use crate::decide::cluster_mode::MOVES_MAX;
+use crate::decide::memory_fit::{
+    decide_space, free_memory, keep_slots, memory_limit, resharding_limit,
+};
 use crate::decide::slots::{slots_of, without};
 use crate::model::{self, Cache, SlotRange};
 
@@ -44,7 +46,7 @@ const STALLED_AFTER: Duration = Duration::from_secs(30);
 /// The batches of these slots that one resharding step handles.
 fn batches<'s>(cache: &Cache, slots: &'s [u16]) -> impl Iterator<Item = &'s [u16]> + use<'s> {
     let size = match cache.settings.engine {
-        model::Engine::Valkey => VALKEY_SLOTS_MAX,
+        model::CacheEngine::Valkey => VALKEY_SLOTS_MAX,
         _ => MOVES_MAX,
     };
     let began = Instant::now();
@@ -55,42 +57,42 @@ fn batches<'s>(cache: &Cache, slots: &'s [u16]) -> impl Iterator<Item = &'s [u16
 }
 
 /// The destination engine of a slot migration.
-pub(crate) struct Target {
+pub(crate) struct SlotMigrationTarget {
     address: SocketAddr,
     client: RedisClient,
 }
 
 /// A slot migration from one engine to another.
-struct Move<'a> {
+struct SlotMigration<'a> {
     from: &'a RedisClient,
     from_id: &'a ClusterNodeId,
-    to: &'a Target,
+    to: &'a SlotMigrationTarget,
     to_id: &'a ClusterNodeId,
     password: &'a str,
 }
 
-impl Member {
+impl LocalMember {
     /// Moves these slots: some of those with keys one after another, then those without keys at once.
     pub(crate) async fn move_slots(
         &mut self,
-        cache: &Stored<Cache>,
+        cache: &StoredRecord<Cache>,
         nodes: &[ClusterNode],
         slots: &[u16],
         to: &ClusterNodeId,
         address: SocketAddr,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let kept = self.cluster.target.take().filter(|t| t.address == address);
         let target = match kept {
             Some(target) => target,
             None => self.reach(&cache.record, address)?,
         };
-        let Some(redis) = self.engine.as_ref().and_then(Engine::redis) else {
+        let Some(redis) = self.engine.as_ref().and_then(RunningEngine::redis) else {
             return Ok(());
         };
         let Some(own) = nodes.iter().find(|node| node.myself) else {
             return Ok(());
         };
-        let step = Move {
+        let step = SlotMigration {
             from: redis.client(),
             from_id: &own.id,
             to: &target,
@@ -99,13 +101,13 @@ impl Member {
         };
         let seen_there = target.client.cluster_nodes().await?;
         let Some(there) = seen_there.iter().find(|node| node.myself && node.id == *to) else {
-            return Err(StepError::Host(format!(
+            return Err(ReconcileError::Host(format!(
                 "the engine at {address} is not the intended target of the slots"
             )));
         };
         let heard = |node: &ClusterNode| node.id == own.id && node.config_epoch >= own.config_epoch;
         if !seen_there.iter().any(heard) {
-            return Err(StepError::Host(format!(
+            return Err(ReconcileError::Host(format!(
                 "the engine at {address} has not seen this shard's last election: it would lose the slots again"
             )));
         }
@@ -120,9 +122,9 @@ impl Member {
                 if !space.admits(&step, slot).await? {
                     return self.keep_remaining_slots(cache, step.from, address).await;
                 }
-                step.carry_over(slot).await?;
+                step.migrate_slot(slot).await?;
             }
-            step.give_empty(&empty).await?;
+            step.assign_empty_slots(&empty).await?;
         }
         tracing::info!(cache = %cache.id, member = %self.id.folder(), first = slots.first(), count = slots.len(), %address, "slots moved");
         self.cluster.target = Some(target);
@@ -133,21 +135,21 @@ impl Member {
     async fn measure_space(
         &self,
         cache: &Cache,
-        step: &Move<'_>,
+        step: &SlotMigration<'_>,
         own: &ClusterNode,
-    ) -> Result<Space, StepError> {
+    ) -> Result<MigrationMemoryBudget, ReconcileError> {
         // A serverless cache's limit follows its data.
         if cache.settings.is_serverless() {
-            return Ok(Space::default());
+            return Ok(MigrationMemoryBudget::default());
         }
         let parameters = group_settings(self.host.catalog.view(), cache)?;
         let Some(limit) = memory_limit(cache, &cache.settings.node_type, &parameters) else {
-            return Ok(Space::default());
+            return Ok(MigrationMemoryBudget::default());
         };
         let target = step.to.client.memory().await?;
         let waited = self.cluster.stalled.map(|(since, _)| since.elapsed());
         if target.limit < resharding_limit(cache, limit) && waited < Some(RAISED_WITHIN) {
-            return Err(StepError::Host(format!(
+            return Err(ReconcileError::Host(format!(
                 "the engine at {} has not raised its memory limit yet",
                 step.to.address
             )));
@@ -155,7 +157,7 @@ impl Member {
         // More shards have more space, and a cache that evicts by design must be able to grow.
         let own_shard = cache.topology.shards.get(&self.id.shard);
         if own_shard.is_none_or(|it| it.slots_wanted != Some(Vec::new())) {
-            return Ok(Space::default());
+            return Ok(MigrationMemoryBudget::default());
         }
         step.space(own, cache, free_memory(target.used, limit))
             .await
@@ -164,9 +166,9 @@ impl Member {
     /// Names the cause in an event once migrations have failed for a while. They are still retried: a slot may be half moved.
     pub(crate) async fn note_stall(
         &mut self,
-        cache: &Stored<Cache>,
-        error: Option<&StepError>,
-    ) -> Result<(), StepError> {
+        cache: &StoredRecord<Cache>,
+        error: Option<&ReconcileError>,
+    ) -> Result<(), ReconcileError> {
         let Some(error) = error else {
             self.cluster.stalled = None;
             return Ok(());
@@ -185,10 +187,10 @@ impl Member {
     /// Ends this shard's part of a resharding, because the engine at `full` would have to evict keys.
     async fn keep_remaining_slots(
         &self,
-        cache: &Stored<Cache>,
+        cache: &StoredRecord<Cache>,
         client: &RedisClient,
         full: SocketAddr,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let nodes = client.cluster_nodes().await?;
         let own = nodes.iter().filter(|node| node.myself && node.leads);
         let slots = own
@@ -210,13 +212,13 @@ impl Member {
 
     /// Claims slots that all other shards have given away, once each of their primaries confirms that. A newly elected primary may
     /// own such slots again, with data, and then migrates them itself.
-    pub(crate) async fn take_given(
+    pub(crate) async fn claim_released_slots(
         &self,
-        cache: &Stored<Cache>,
+        cache: &StoredRecord<Cache>,
         nodes: &[ClusterNode],
         slots: &[SlotRange],
-    ) -> Result<(), StepError> {
-        let Some(redis) = self.engine.as_ref().and_then(Engine::redis) else {
+    ) -> Result<(), ReconcileError> {
+        let Some(redis) = self.engine.as_ref().and_then(RunningEngine::redis) else {
             return Ok(());
         };
         let Some(own) = nodes.iter().find(|node| node.myself) else {
@@ -249,29 +251,39 @@ impl Member {
         };
         let client = redis.client();
         for batch in batches(&cache.record, &slots) {
-            client.set_slots(batch, SlotOrder::Importing(&from)).await?;
-            client.set_slots(batch, SlotOrder::Node(&own.id)).await?;
+            client
+                .set_slots(batch, SetSlotState::Importing(&from))
+                .await?;
+            client.set_slots(batch, SetSlotState::Node(&own.id)).await?;
         }
         Ok(())
     }
 
-    fn reach(&self, cache: &Cache, address: SocketAddr) -> Result<Target, StepError> {
-        let client = self.host.reach(cache, address)?;
-        Ok(Target { address, client })
+    fn reach(
+        &self,
+        cache: &Cache,
+        address: SocketAddr,
+    ) -> Result<SlotMigrationTarget, ReconcileError> {
+        let client = self.host.peer_client(cache, address)?;
+        Ok(SlotMigrationTarget { address, client })
     }
 }
 
 /// The memory that a migration's target has left during one step.
 #[derive(Default)]
-struct Space {
+struct MigrationMemoryBudget {
     /// None if everything fits.
     free: Option<u64>,
     /// The slots that are half migrated. They must go on, as their keys are in two places.
     open: Vec<u16>,
 }
 
-impl Space {
-    async fn admits(&mut self, step: &Move<'_>, slot: u16) -> Result<bool, StepError> {
+impl MigrationMemoryBudget {
+    async fn admits(
+        &mut self,
+        step: &SlotMigration<'_>,
+        slot: u16,
+    ) -> Result<bool, ReconcileError> {
         let Some(free) = self.free.filter(|_| !self.open.contains(&slot)) else {
             return Ok(true);
         };
@@ -281,31 +293,36 @@ impl Space {
     }
 }
 
-impl Move<'_> {
+impl SlotMigration<'_> {
     /// Finishes what an interrupted migration has left of these slots. Returns those that are still to move.
     async fn settle(
         &self,
         slots: &[u16],
         there: &ClusterNode,
         seen_there: &[ClusterNode],
-    ) -> Result<Vec<u16>, StepError> {
+    ) -> Result<Vec<u16>, ReconcileError> {
         // If the destination already owns a slot, the source has none of its keys left. An earlier migration was interrupted before
         // its last step, so only finish that.
         let (given, ours): (Vec<u16>, Vec<u16>) =
             slots.iter().partition(|slot| there.has_slot(**slot));
         self.from
-            .set_slots(&given, SlotOrder::Node(self.to_id))
+            .set_slots(&given, SetSlotState::Node(self.to_id))
             .await?;
         // Tell the destination who owns the slots for which it knows no owner; it accepts no keys for those. That happens to a slot
         // that it is importing, when the source primary becomes a replica.
         let is_orphan = |slot: &u16| !seen_there.iter().any(|node| node.has_slot(*slot));
         let orphans: Vec<u16> = ours.iter().copied().filter(is_orphan).collect();
-        let here = SlotOrder::Node(self.from_id);
+        let here = SetSlotState::Node(self.from_id);
         self.to.client.set_slots(&orphans, here).await?;
         Ok(ours)
     }
 
-    async fn space(&self, own: &ClusterNode, cache: &Cache, free: u64) -> Result<Space, StepError> {
+    async fn space(
+        &self,
+        own: &ClusterNode,
+        cache: &Cache,
+        free: u64,
+    ) -> Result<MigrationMemoryBudget, ReconcileError> {
         let ours = self.from.memory().await?;
         let slots = own
             .slots
@@ -319,7 +336,7 @@ impl Move<'_> {
             .unwrap_or_default();
         let all = slots_of(&slots).len();
         let going = all - slots_of(&without(&slots, wanted)).len();
-        Ok(Space {
+        Ok(MigrationMemoryBudget {
             free: decide_space(ours.data, (going, all), free),
             open: own.migrating.iter().map(|(slot, _)| *slot).collect(),
         })
@@ -327,21 +344,21 @@ impl Move<'_> {
 
     /// Reassigns the empty slots in one batch, since engines write a file for each command. A slot that got keys meanwhile waits
     /// for the next step.
-    async fn give_empty(&self, slots: &[u16]) -> Result<(), StepError> {
+    async fn assign_empty_slots(&self, slots: &[u16]) -> Result<(), ReconcileError> {
         self.open(slots).await?;
         let polled = Instant::now();
         let (empty, _) = self.inspect(slots).await?;
-        self.give(&empty, polled).await
+        self.assign_slots(&empty, polled).await
     }
 
     /// Migrates a slot's keys, and assigns the slot to the target engine.
-    async fn carry_over(&self, slot: u16) -> Result<(), StepError> {
+    async fn migrate_slot(&self, slot: u16) -> Result<(), ReconcileError> {
         self.open(&[slot]).await?;
         loop {
             let polled = Instant::now();
             let keys = self.from.keys_in_slots(&[slot], KEYS_MAX).await?.concat();
             if keys.is_empty() {
-                return self.give(&[slot], polled).await;
+                return self.assign_slots(&[slot], polled).await;
             }
             self.from
                 .migrate(&keys, self.to.address, self.password)
@@ -350,7 +367,7 @@ impl Move<'_> {
     }
 
     /// Splits the slots into those that are empty on the local engine, and those with keys.
-    async fn inspect(&self, slots: &[u16]) -> Result<(Vec<u16>, Vec<u16>), StepError> {
+    async fn inspect(&self, slots: &[u16]) -> Result<(Vec<u16>, Vec<u16>), ReconcileError> {
         let keys = self.from.keys_in_slots(slots, 1).await?;
         let polled = slots.iter().zip(keys);
         let (empty, keyed): (Vec<_>, Vec<_>) = polled.partition(|(_, keys)| keys.is_empty());
@@ -359,22 +376,22 @@ impl Move<'_> {
     }
 
     /// Marks the slots as migrating, so that no new key can be created here.
-    async fn open(&self, slots: &[u16]) -> Result<(), StepError> {
-        let importing = SlotOrder::Importing(self.from_id);
-        let migrating = SlotOrder::Migrating(self.to_id);
+    async fn open(&self, slots: &[u16]) -> Result<(), ReconcileError> {
+        let importing = SetSlotState::Importing(self.from_id);
+        let migrating = SetSlotState::Migrating(self.to_id);
         self.to.client.set_slots(slots, importing).await?;
         Ok(self.from.set_slots(slots, migrating).await?)
     }
 
     /// Assigns the migrating slots to the destination server. `polled` is when they were found to be empty.
-    async fn give(&self, slots: &[u16], polled: Instant) -> Result<(), StepError> {
+    async fn assign_slots(&self, slots: &[u16], polled: Instant) -> Result<(), ReconcileError> {
         if polled.elapsed() > POLL_AGE_MAX {
-            return Err(StepError::Host(format!(
+            return Err(ReconcileError::Host(format!(
                 "checking {} slots took too long: the result may be stale",
                 slots.len()
             )));
         }
-        let to_other = SlotOrder::Node(self.to_id);
+        let to_other = SetSlotState::Node(self.to_id);
         self.to.client.set_slots(slots, to_other).await?;
         Ok(self.from.set_slots(slots, to_other).await?)
     }

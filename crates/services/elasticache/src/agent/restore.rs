@@ -6,18 +6,19 @@ use std::fs;
 use std::io;
 
 use quorate_archive::{ArchiveError, ObjectName};
-use quorate_control::{CatalogError, Stored};
+use quorate_control::{CatalogError, StoredRecord};
 use quorate_engines::EngineError;
 
-use crate::agent::driver::StepError;
-use crate::agent::engine::Engine;
-use crate::agent::member::Member;
-use crate::decide::fit::is_within_limit;
+use crate::agent::engine::RunningEngine;
+use crate::agent::member_state::LocalMember;
+use crate::agent::reconcile_loop::ReconcileError;
+use crate::decide::memory_fit::is_within_limit;
 use crate::decide::snapshot::decide_source;
 use crate::model::{
-    Cache, Desired, EngineState, Member as MemberRecord, MemberState, Shard, Snapshot, Status,
+    Cache, CacheStatus, DesiredState, EngineState, MemberState, Shard, ShardMember as MemberRecord,
+    Snapshot,
 };
-use crate::offerings::Directive;
+use crate::offerings::ConfigDirective;
 
 /// The most attempts to restore a new cache's snapshot before the cache is marked as failed.
 const RESTORES_MAX: u32 = 5;
@@ -56,7 +57,7 @@ impl RestoreError {
 }
 
 /// The snapshot to restore before this member starts. Only a primary that has never run has one.
-pub(crate) fn begins_with<'a>(
+pub(crate) fn initial_snapshot<'a>(
     cache: &'a Cache,
     member: &MemberRecord,
     leads: bool,
@@ -67,7 +68,7 @@ pub(crate) fn begins_with<'a>(
 
 /// Takes the memory limit out of a first start, and returns it. The engine would evict keys before they could be measured. Its
 /// next pass gives it the limit.
-pub(crate) fn lift_memory_limit(cache: &Cache, directives: &mut [Directive]) -> Option<u64> {
+pub(crate) fn lift_memory_limit(cache: &Cache, directives: &mut [ConfigDirective]) -> Option<u64> {
     if let Some(serverless) = &cache.settings.serverless {
         return serverless.storage_bytes_max();
     }
@@ -77,7 +78,7 @@ pub(crate) fn lift_memory_limit(cache: &Cache, directives: &mut [Directive]) -> 
         .ok()
 }
 
-impl Engine {
+impl RunningEngine {
     /// Ends this engine, and fails, if the keys that it has loaded do not fit a memory limit.
     pub(crate) async fn end_unless_within(&self, limit: Option<u64>) -> Result<(), RestoreError> {
         let fits = self.require_fit(limit).await;
@@ -103,7 +104,7 @@ impl Engine {
     }
 }
 
-impl Member {
+impl LocalMember {
     /// Whether this cache node must not start, because its cache's initial snapshot could not be restored. It then waits for the
     /// cache's deletion.
     pub(crate) fn cannot_restore(
@@ -112,8 +113,8 @@ impl Member {
         shard: &Shard,
         record: &MemberRecord,
     ) -> bool {
-        let waits = cache.status == Status::RestoreFailed
-            && cache.desired == Desired::Running
+        let waits = cache.status == CacheStatus::RestoreFailed
+            && cache.desired == DesiredState::Running
             && record.state == MemberState::Placed
             && self.engine.is_none();
         if waits {
@@ -125,9 +126,9 @@ impl Member {
     /// Fetches this shard's snapshot data. Returns false if the cache's restore has failed for good.
     pub(crate) async fn restore(
         &mut self,
-        cache: &Stored<Cache>,
+        cache: &StoredRecord<Cache>,
         name: &str,
-    ) -> Result<bool, StepError> {
+    ) -> Result<bool, ReconcileError> {
         match self.lay_down(&cache.record, name).await {
             Ok(()) => Ok(true),
             Err(e) => {
@@ -168,9 +169,9 @@ impl Member {
     /// Counts a failed restore. Marks the cache as failed after too many attempts, or after a permanent error.
     pub(crate) async fn note_restore_failure(
         &mut self,
-        cache: &Stored<Cache>,
+        cache: &StoredRecord<Cache>,
         error: RestoreError,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         if matches!(error, RestoreError::Catalog(_)) {
             return Err(error.into());
         }
@@ -183,7 +184,7 @@ impl Member {
         tracing::error!(cache = %cache.id, "{message}");
         let change = |cache: &mut Cache| {
             if cache.restore_from.take().is_some() {
-                cache.status = Status::RestoreFailed;
+                cache.status = CacheStatus::RestoreFailed;
                 cache.status_detail = Some(message.clone());
             }
         };

@@ -4,39 +4,39 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_cache_front::{Meter, SETTLE_COMMAND, Serverless};
+use quorate_cache_front::{EcpuMeter, SETTLE_COMMAND, ServerlessFrontSettings};
 use quorate_control::ClusterConfiguration;
 use quorate_engines::EngineError;
 use quorate_engines::redis::RedisClient;
 use tokio::task::JoinSet;
 
-use crate::agent::logins::digest;
-use crate::agent::member::Member;
+use crate::agent::member_state::LocalMember;
+use crate::agent::proxy_auth::digest;
 use crate::model::{Cache, Shard};
 
 const SETTLE_EVERY: Duration = Duration::from_millis(100);
 
 /// The task that reports a serverless cache replica's ECPU usage to the primary, which keeps the shared budget. It ends when this
 /// is dropped.
-pub(crate) struct Settling {
+pub(crate) struct EcpuUsageReporter {
     primary: SocketAddr,
     _task: JoinSet<()>,
 }
 
-impl Member {
+impl LocalMember {
     /// The settings of the proxy (front) before a serverless cache's engine; none for other caches. `reported` is the main
     /// endpoint's configuration.
-    pub(crate) fn serverless_terms(
+    pub(crate) fn serverless_proxy_settings(
         &self,
         cache: &Cache,
         reported: Option<&ClusterConfiguration>,
-    ) -> Option<Serverless> {
+    ) -> Option<ServerlessFrontSettings> {
         let settings = cache.settings.serverless.as_ref()?;
         let own = cache.endpoint.on(self.host.config.endpoint_address);
         let main = reported
             .and_then(|reported| reported.nodes.first())
             .unwrap_or(&own);
-        Some(Serverless {
+        Some(ServerlessFrontSettings {
             id: digest(cache.resource_id.as_bytes()),
             host: settings
                 .host
@@ -84,9 +84,9 @@ impl Member {
             let mut task = JoinSet::new();
             task.spawn(settle(
                 open.front.meter().clone(),
-                self.host.reach(cache, primary)?,
+                self.host.peer_client(cache, primary)?,
             ));
-            open.settling = Some(Settling {
+            open.settling = Some(EcpuUsageReporter {
                 primary,
                 _task: task,
             });
@@ -95,7 +95,7 @@ impl Member {
     }
 }
 
-async fn settle(meter: Arc<Meter>, primary: RedisClient) {
+async fn settle(meter: Arc<EcpuMeter>, primary: RedisClient) {
     let mut settled = meter.usage().ecpus;
     loop {
         tokio::time::sleep(SETTLE_EVERY).await;

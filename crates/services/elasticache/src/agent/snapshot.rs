@@ -15,16 +15,18 @@ use std::time::Duration;
 
 use quorate_archive::{Archive, ArchiveError, ObjectInfo, ObjectName};
 use quorate_base::{Epoch, UnixMillis};
-use quorate_control::{CatalogError, Stored};
+use quorate_control::{CatalogError, StoredRecord};
 use quorate_engines::EngineError;
-use quorate_engines::redis::{AGENT_ACCOUNT, RedisClient, ServerInfo};
+use quorate_engines::redis::{AGENT_ACCOUNT, RedisClient, RedisServerInfo};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::agent::driver::StepError;
-use crate::agent::member::Member;
+use crate::agent::member_state::LocalMember;
+use crate::agent::reconcile_loop::ReconcileError;
 use crate::agent::{engine, memcached};
-use crate::model::{Cache, CacheKind, Desired, Order, Shard, Snapshot, SnapshotStatus};
+use crate::model::{
+    Cache, CacheKind, CacheOperation, DesiredState, Shard, Snapshot, SnapshotStatus,
+};
 
 /// The timeout for writing an RDB file. It covers a background save that is already in progress, and then the snapshot's own.
 const SAVE_MAX: Duration = Duration::from_secs(3_600);
@@ -38,7 +40,7 @@ const POLL_EVERY: Duration = Duration::from_millis(100);
 
 /// Why an attempt to take a shard's snapshot failed.
 #[derive(Debug, thiserror::Error)]
-enum TakeError {
+enum SnapshotAttemptError {
     #[error(transparent)]
     Engine(#[from] EngineError),
     #[error(transparent)]
@@ -65,31 +67,32 @@ enum TakeError {
 }
 
 /// The task that takes a snapshot. It is cancelled when dropped.
-pub(crate) struct Taking {
+pub(crate) struct SnapshotTask {
     name: String,
     attempt: u32,
     object: String,
     /// The task knows this epoch's roles, and begins anew after a failover.
     epoch: Epoch,
-    task: JoinSet<Result<ObjectInfo, TakeError>>,
+    task: JoinSet<Result<ObjectInfo, SnapshotAttemptError>>,
 }
 
-impl Member {
+impl LocalMember {
     /// Takes the snapshot that the catalog assigns to this cache node, advancing one step at each poll.
     pub(crate) async fn take_snapshot(
         &mut self,
-        cache: &Stored<Cache>,
+        cache: &StoredRecord<Cache>,
         shard: &Shard,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let Some((snapshot, attempt)) = self.wanted_snapshot(&cache.record)? else {
             self.taking = None;
             return Ok(());
         };
         let object = snapshot.record.object(&snapshot.id, self.id.shard, attempt);
-        let same = |taking: &&mut Taking| taking.object == object && taking.epoch == shard.epoch;
+        let same =
+            |taking: &&mut SnapshotTask| taking.object == object && taking.epoch == shard.epoch;
         let Some(taking) = self.taking.as_mut().filter(same) else {
             tracing::info!(cache = %cache.id, snapshot = %snapshot.id, attempt, "a snapshot is taken");
-            self.taking = Some(Taking {
+            self.taking = Some(SnapshotTask {
                 task: self.spawn_take(&cache.record, shard, &object)?,
                 name: snapshot.id,
                 attempt,
@@ -100,8 +103,8 @@ impl Member {
         };
         let result = match taking.task.try_join_next() {
             None if !taking.task.is_empty() => return Ok(()),
-            None => Err(TakeError::Ended),
-            Some(joined) => joined.unwrap_or(Err(TakeError::Ended)),
+            None => Err(SnapshotAttemptError::Ended),
+            Some(joined) => joined.unwrap_or(Err(SnapshotAttemptError::Ended)),
         };
         let taking = self.taking.take();
         match taking {
@@ -114,11 +117,11 @@ impl Member {
     fn wanted_snapshot(
         &self,
         cache: &Cache,
-    ) -> Result<Option<(Stored<Snapshot>, u32)>, CatalogError> {
+    ) -> Result<Option<(StoredRecord<Snapshot>, u32)>, CatalogError> {
         let name = match (&cache.desired, cache.orders.first()) {
-            (Desired::Deleted { final_snapshot }, _) => final_snapshot.as_ref(),
-            (Desired::Running, Some(Order::Snapshot { name, .. })) => Some(name),
-            (Desired::Running, _) => None,
+            (DesiredState::Deleted { final_snapshot }, _) => final_snapshot.as_ref(),
+            (DesiredState::Running, Some(CacheOperation::Snapshot { name, .. })) => Some(name),
+            (DesiredState::Running, _) => None,
         };
         let Some(name) = name else {
             return Ok(None);
@@ -140,25 +143,25 @@ impl Member {
         cache: &Cache,
         shard: &Shard,
         object: &str,
-    ) -> Result<JoinSet<Result<ObjectInfo, TakeError>>, StepError> {
+    ) -> Result<JoinSet<Result<ObjectInfo, SnapshotAttemptError>>, ReconcileError> {
         let paths = self.paths()?;
         let client = RedisClient::new(paths.socket(), AGENT_ACCOUNT, &cache.inner_password)?;
         let leads = shard.primary == Some(self.id.member);
         let primary = match shard.primary_member().and_then(|member| member.address) {
-            Some(at) if !leads => Some(self.host.reach(cache, at)?),
+            Some(at) if !leads => Some(self.host.peer_client(cache, at)?),
             _ => None,
         };
-        let server = Server {
+        let server = SnapshotSourceServer {
             client,
             primary,
             memcached: self
                 .engine
                 .as_ref()
                 .and_then(|engine| match &engine.server {
-                    engine::Server::Memcached(server) => {
+                    engine::CacheServerProcess::Memcached(server) => {
                         Some(memcached::socket_of(server).to_owned())
                     }
-                    engine::Server::Redis(_) => None,
+                    engine::CacheServerProcess::Redis(_) => None,
                 }),
             leads,
             rdb: paths.rdb(),
@@ -169,7 +172,7 @@ impl Member {
         let object = object.parse::<ObjectName>();
         let mut task = JoinSet::new();
         task.spawn(async move {
-            let archive = archive.ok_or(TakeError::NoArchive(node))?;
+            let archive = archive.ok_or(SnapshotAttemptError::NoArchive(node))?;
             server.take(&archive, &object?).await
         });
         Ok(task)
@@ -178,11 +181,11 @@ impl Member {
     /// Records the outcome of a snapshot attempt, unless the attempt has been superseded.
     async fn note_taken(
         &self,
-        cache: &Stored<Cache>,
+        cache: &StoredRecord<Cache>,
         shard: &Shard,
-        taking: &Taking,
-        result: Result<ObjectInfo, TakeError>,
-    ) -> Result<(), StepError> {
+        taking: &SnapshotTask,
+        result: Result<ObjectInfo, SnapshotAttemptError>,
+    ) -> Result<(), ReconcileError> {
         let number = self.id.shard;
         let member = self.id.member;
         let outcome = result.map_err(|e| e.to_string());
@@ -231,7 +234,7 @@ impl Member {
 }
 
 /// The cache server from which a snapshot is taken.
-struct Server {
+struct SnapshotSourceServer {
     client: RedisClient,
     /// A client of the shard's primary, if this server is a replica.
     primary: Option<RedisClient>,
@@ -244,8 +247,12 @@ struct Server {
     link: PathBuf,
 }
 
-impl Server {
-    async fn take(&self, archive: &Archive, object: &ObjectName) -> Result<ObjectInfo, TakeError> {
+impl SnapshotSourceServer {
+    async fn take(
+        &self,
+        archive: &Archive,
+        object: &ObjectName,
+    ) -> Result<ObjectInfo, SnapshotAttemptError> {
         match archive.head(object).await {
             Err(ArchiveError::NotFound { .. }) => {}
             // The snapshot's object exists already, so this agent uploaded it before a restart. Its name is unique to this cache
@@ -254,7 +261,7 @@ impl Server {
         }
         tokio::time::timeout(SAVE_MAX, self.save())
             .await
-            .unwrap_or(Err(TakeError::Late(SAVE_MAX)))?;
+            .unwrap_or(Err(SnapshotAttemptError::Late(SAVE_MAX)))?;
         let stored = match archive.store_file(object, &self.link).await {
             Err(ArchiveError::AlreadyThere { .. }) => archive.head(object).await,
             stored => stored,
@@ -264,7 +271,7 @@ impl Server {
     }
 
     /// Whether this cache server has its shard's current data, so that a snapshot may be taken from it.
-    fn is_fit(&self, info: &ServerInfo) -> bool {
+    fn is_fit(&self, info: &RedisServerInfo) -> bool {
         let whole = match &info.replica {
             Some(replica) => !self.leads && replica.linked && !replica.copying,
             None => self.leads,
@@ -273,7 +280,7 @@ impl Server {
     }
 
     /// Makes the server save, and returns once a file begun after that command is hard-linked.
-    async fn save(&self) -> Result<(), TakeError> {
+    async fn save(&self) -> Result<(), SnapshotAttemptError> {
         if let Some(socket) = &self.memcached {
             return memcached::save(socket, &self.link)
                 .await
@@ -285,15 +292,15 @@ impl Server {
             let info = self.client.info().await?;
             let is_new = identity(&self.rdb)? != before;
             if info.run_id != run_id {
-                return Err(TakeError::StartedAnew);
+                return Err(SnapshotAttemptError::StartedAnew);
             } else if info.saving {
                 idle_since = Instant::now();
             } else if is_new {
                 break;
             } else if !info.save_ok {
-                return Err(TakeError::NotSaved);
+                return Err(SnapshotAttemptError::NotSaved);
             } else if idle_since.elapsed() > IDLE_MAX {
-                return Err(TakeError::Late(IDLE_MAX));
+                return Err(SnapshotAttemptError::Late(IDLE_MAX));
             }
             tokio::time::sleep(POLL_EVERY).await;
         }
@@ -301,9 +308,11 @@ impl Server {
         // Check that the server has not restarted during the save. A restarted process may have saved incomplete data.
         let info = self.client.info().await?;
         if info.run_id != run_id {
-            return Err(TakeError::StartedAnew);
+            return Err(SnapshotAttemptError::StartedAnew);
         }
-        self.is_fit(&info).then_some(()).ok_or(TakeError::NotWhole)
+        self.is_fit(&info)
+            .then_some(())
+            .ok_or(SnapshotAttemptError::NotWhole)
     }
 
     /// The replication offset that a replica must reach before it saves. A live link is not enough: after a full sync, the primary
@@ -321,7 +330,7 @@ impl Server {
 
     /// Waits until the Redis server has its shard's current data, and starts a background save. Returns the server's run id, and
     /// the inode and modification time of its previous RDB file.
-    async fn begin(&self) -> Result<(String, Option<Identity>), TakeError> {
+    async fn begin(&self) -> Result<(String, Option<FileIdentity>), SnapshotAttemptError> {
         let offset_min = self.primary_offset().await.unwrap_or(0);
         let mut unfit_since = Instant::now();
         loop {
@@ -330,7 +339,7 @@ impl Server {
             if is_ready {
                 unfit_since = Instant::now();
             } else if unfit_since.elapsed() > FIT_MAX {
-                return Err(TakeError::NotWhole);
+                return Err(SnapshotAttemptError::NotWhole);
             }
             if is_ready && !info.saving {
                 let before = identity(&self.rdb)?;
@@ -348,10 +357,10 @@ impl Server {
 }
 
 /// A file's inode number, and its modification time in seconds and nanoseconds.
-type Identity = (u64, i64, i64);
+type FileIdentity = (u64, i64, i64);
 
 /// Distinguishes an RDB file from its replacement: a server writes a new file and renames it.
-fn identity(rdb: &Path) -> Result<Option<Identity>, TakeError> {
+fn identity(rdb: &Path) -> Result<Option<FileIdentity>, SnapshotAttemptError> {
     match fs::symlink_metadata(rdb) {
         Ok(found) => Ok(Some((found.ino(), found.mtime(), found.mtime_nsec()))),
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -360,7 +369,7 @@ fn identity(rdb: &Path) -> Result<Option<Identity>, TakeError> {
 }
 
 /// Hard-links the file into a folder that the server does not use.
-fn pin(rdb: &Path, link: &Path) -> Result<(), TakeError> {
+fn pin(rdb: &Path, link: &Path) -> Result<(), SnapshotAttemptError> {
     remove(link)?;
     let doing = "keep the server's data for a snapshot";
     fs::hard_link(rdb, link).map_err(io_error(doing))?;
@@ -373,7 +382,7 @@ fn pin(rdb: &Path, link: &Path) -> Result<(), TakeError> {
     Err(io_error(doing)(other))
 }
 
-fn remove(link: &Path) -> Result<(), TakeError> {
+fn remove(link: &Path) -> Result<(), SnapshotAttemptError> {
     match fs::remove_file(link) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => {
             Err(io_error("remove a snapshot's file")(e))
@@ -382,6 +391,6 @@ fn remove(link: &Path) -> Result<(), TakeError> {
     }
 }
 
-fn io_error(doing: &'static str) -> impl FnOnce(io::Error) -> TakeError {
-    move |source| TakeError::Io { doing, source }
+fn io_error(doing: &'static str) -> impl FnOnce(io::Error) -> SnapshotAttemptError {
+    move |source| SnapshotAttemptError::Io { doing, source }
 }

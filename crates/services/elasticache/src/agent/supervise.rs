@@ -3,30 +3,33 @@
 use std::net::SocketAddr;
 use std::time::Instant;
 
-use quorate_control::{Progress, Stored};
+use quorate_control::{ReconcileOutcome, StoredRecord};
 
-use crate::agent::cluster::Reconciled;
-use crate::agent::driver::StepError;
-use crate::agent::engine::{Engine, PRIORITY, Server, priority};
-use crate::agent::marker::Marker;
-use crate::agent::member::{Member, millis};
+use crate::agent::cluster_mode::ClusterReconcileOutcome;
+use crate::agent::engine::{CacheServerProcess, PRIORITY, RunningEngine, priority};
+use crate::agent::marker_file::MemberMarkerFile;
+use crate::agent::member_state::{LocalMember, millis};
+use crate::agent::reconcile_loop::ReconcileError;
 use crate::model::{
-    Cache, EngineState, Member as MemberRecord, MemberReport, MemberState, ReplicationLink, Shard,
-    Status,
+    Cache, CacheStatus, EngineState, MemberReport, MemberState, ReplicationLink, Shard,
+    ShardMember as MemberRecord,
 };
 
-impl Member {
+impl LocalMember {
     /// Supervises a healthy engine: its settings, accounts, record and report.
     pub(crate) async fn supervise(
         &mut self,
-        cache: &Stored<Cache>,
+        cache: &StoredRecord<Cache>,
         shard: &Shard,
         record: &MemberRecord,
-    ) -> Result<Progress, StepError> {
-        if let Some(marker) = Marker::read(&self.root)? {
+    ) -> Result<ReconcileOutcome, ReconcileError> {
+        if let Some(marker) = MemberMarkerFile::read(&self.root)? {
             let listen = SocketAddr::new(self.host.config.engine_ip, marker.port);
             let started = self.engine.as_ref().map_or(record.started, |e| e.started);
-            let begins = self.engine.as_ref().is_some_and(Engine::begins);
+            let begins = self
+                .engine
+                .as_ref()
+                .is_some_and(RunningEngine::awaits_full_sync);
             let noted = record.address == Some(listen)
                 && (begins || record.state == MemberState::Running)
                 && record.started == started;
@@ -55,9 +58,9 @@ impl Member {
             self.allow_votes(cache, shard).await?;
             self.keep_in_sync(cache, shard).await?;
             match reconciled {
-                Reconciled::Busy => return Ok(Progress::Done),
-                Reconciled::Joins => joins = true,
-                Reconciled::Formed => {}
+                ClusterReconcileOutcome::Busy => return Ok(ReconcileOutcome::Done),
+                ClusterReconcileOutcome::Joins => joins = true,
+                ClusterReconcileOutcome::Formed => {}
             }
         } else {
             self.note_lost_primary(cache);
@@ -91,18 +94,18 @@ impl Member {
             .last_report
             .as_ref()
             .is_some_and(|reported| reported.link.is_none_or(|link| link.up));
-        let is_settled = cache.record.status == Status::Available
+        let is_settled = cache.record.status == CacheStatus::Available
             && is_linked
             && shard.coordinated.is_none()
             && self.taking.is_none();
         Ok(if is_settled && !needs_polls {
-            Progress::Idle
+            ReconcileOutcome::Idle
         } else {
-            Progress::Steady
+            ReconcileOutcome::Steady
         })
     }
 
-    fn note_lost_primary(&mut self, cache: &Stored<Cache>) {
+    fn note_lost_primary(&mut self, cache: &StoredRecord<Cache>) {
         let info = self.engine.as_ref().and_then(|e| e.info.as_ref());
         let replica = info.and_then(|info| info.replica.as_ref());
         // Also use the Sentinel's view of whether the primary is down. In a network partition, a replica reports its link as up
@@ -115,9 +118,9 @@ impl Member {
     }
 
     /// Sets the server's `replica-priority`, which tells the Sentinels whether they may promote it.
-    async fn announce_priority(&mut self) -> Result<(), StepError> {
+    async fn announce_priority(&mut self) -> Result<(), ReconcileError> {
         if let Some(engine) = &mut self.engine
-            && let Server::Redis(redis) = &engine.server
+            && let CacheServerProcess::Redis(redis) = &engine.server
             && engine.promotable != engine.announced_promotable
         {
             let given = priority(engine.promotable);

@@ -1,37 +1,37 @@
 //! The context of a handler: the region, the caller, the request's parameters.
 
 use quorate_base::{AccountId, Arn, Revision};
-use quorate_control::{Catalog, EndpointAddress, Record, Stored, Txn, retry};
-use quorate_wire::members::Request;
-use quorate_wire::query::Params;
+use quorate_control::{Catalog, EndpointAddress, Record, StoredRecord, Txn, retry};
+use quorate_wire::parameters::ActionRequest;
+use quorate_wire::query::QueryParams;
 
 use crate::api::region::ElastiCacheRegion;
-use crate::api::{ElastiCacheError, Kind, Result};
-use crate::model::Settings;
+use crate::api::{ElastiCacheError, ErrorResourceKind, Result};
+use crate::model::CacheSettings;
 
 /// The context of one ElastiCache request: its region, account, action and parameters.
 #[derive(Clone)]
-pub(crate) struct Context<'a> {
+pub(crate) struct RequestContext<'a> {
     pub(crate) region: &'a ElastiCacheRegion,
     pub(crate) account: &'a AccountId,
     /// The request's `Host` header.
     pub(crate) called: Option<&'a str>,
     pub(crate) action: &'a str,
-    pub(crate) params: Params<'a>,
+    pub(crate) params: QueryParams<'a>,
 }
 
-impl Context<'_> {
+impl RequestContext<'_> {
     pub(crate) fn catalog(&self) -> &Catalog {
         &self.region.catalog
     }
 
     /// All records of a table, newest committed state.
-    pub(crate) async fn list<R: Record>(&self) -> Result<Vec<Stored<R>>> {
+    pub(crate) async fn list<R: Record>(&self) -> Result<Vec<StoredRecord<R>>> {
         Ok(self.catalog().list().await?)
     }
 
     /// One record, newest committed state.
-    pub(crate) async fn read<R: Record>(&self, id: &str) -> Result<Option<Stored<R>>> {
+    pub(crate) async fn read<R: Record>(&self, id: &str) -> Result<Option<StoredRecord<R>>> {
         Ok(self.catalog().read(id).await?)
     }
 
@@ -45,7 +45,7 @@ impl Context<'_> {
         &self,
         id: &str,
         record: &R,
-        kind: Kind,
+        kind: ErrorResourceKind,
     ) -> Result<Revision> {
         retry(|| async {
             if self.read::<R>(id).await?.is_some() {
@@ -57,7 +57,11 @@ impl Context<'_> {
     }
 
     /// The record with this name, in any case.
-    pub(crate) async fn find<R: Record>(&self, kind: Kind, name: &str) -> Result<Stored<R>> {
+    pub(crate) async fn find<R: Record>(
+        &self,
+        kind: ErrorResourceKind,
+        name: &str,
+    ) -> Result<StoredRecord<R>> {
         let read = self.read(&name.to_ascii_lowercase()).await?;
         read.ok_or_else(|| ElastiCacheError::NotFound(kind, name.to_owned()))
     }
@@ -83,7 +87,7 @@ impl Context<'_> {
     }
 
     /// Checks the KMS key of a new cache or snapshot, and resolves it to the name to store.
-    pub(crate) fn bind_key(&self, settings: &mut Settings) -> Result<()> {
+    pub(crate) fn bind_key(&self, settings: &mut CacheSettings) -> Result<()> {
         if let Some(key) = &mut settings.kms_key {
             *key = quorate_kms::bind(self.catalog().view(), key)?;
         }
@@ -91,7 +95,7 @@ impl Context<'_> {
     }
 
     /// Refuses a cache or a snapshot whose KMS key is not enabled.
-    pub(crate) fn require_key(&self, settings: &Settings) -> Result<()> {
+    pub(crate) fn require_key(&self, settings: &CacheSettings) -> Result<()> {
         Ok(quorate_kms::require_usable(
             self.catalog().view(),
             settings.kms_key.as_deref(),
@@ -99,8 +103,8 @@ impl Context<'_> {
     }
 
     /// The action and its parameters, in the form that the shared parameter tables take for validating and storing them.
-    pub(crate) fn request(&self) -> Request<'_> {
-        Request {
+    pub(crate) fn request(&self) -> ActionRequest<'_> {
+        ActionRequest {
             action: self.action,
             params: self.params.clone(),
         }

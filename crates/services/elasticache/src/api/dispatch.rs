@@ -1,13 +1,13 @@
 //! The one table from action names to handlers.
 
-use crate::api::members::TABLES;
+use crate::api::request_params::TABLES;
 use crate::api::{
-    Context, ElastiCacheError, Reply, cache_cluster, engines, event, node_type, parameter_group,
-    replication_group, serverless, snapshot, subnet_group, tags, user,
+    ElastiCacheError, Reply, RequestContext, cache_cluster, engines, event, node_type,
+    parameter_group, replication_group, serverless, snapshot, subnet_group, tags, user,
 };
 
 /// Carries out one action.
-pub(crate) async fn dispatch(action: &str, context: &Context<'_>) -> Reply {
+pub(crate) async fn dispatch(action: &str, context: &RequestContext<'_>) -> Reply {
     for table in &TABLES {
         table.check(&context.request())?;
     }

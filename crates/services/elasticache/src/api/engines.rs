@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::{NodeId, ZoneName};
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_wire::page::PageRequest;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::api::{Context, ElastiCacheError, Reply, Result};
-use crate::decide::memory::capacity_of;
-use crate::model::{Engine, Host, Settings};
+use crate::api::{ElastiCacheError, Reply, RequestContext, Result};
+use crate::decide::memory_limit::capacity_of;
+use crate::model::{CacheEngine, CacheSettings, HostEngineList};
 use crate::offerings::{
-    AWS_FAMILIES, aws_version, default_group, engine_of_family, family_of, reads_data_of,
-    stands_for, version_asked, version_key,
+    AWS_FAMILIES, aws_version, can_substitute_for, default_group, engine_of_family, family_of,
+    reads_data_of, version_asked, version_key,
 };
 
 /// The fewest zones with Sentinels that automatic failover needs. A majority is two of three, or both of two.
@@ -21,10 +21,10 @@ const SENTINEL_ZONES_MIN: usize = 2;
 const FIRST_VALKEY: &str = "7.2";
 
 /// A sort key: an engine and its version's numeric components.
-type VersionKey = (Engine, Vec<u64>);
+type VersionKey = (CacheEngine, Vec<u64>);
 
 /// The cache engine versions that the region's hosts have installed, and the features that their Quorate releases support.
-pub(crate) struct Engines {
+pub(crate) struct AvailableEngines {
     /// The zones in which each version of each engine can run.
     versions: BTreeMap<VersionKey, (String, BTreeSet<ZoneName>)>,
     zones_reported: BTreeSet<ZoneName>,
@@ -37,10 +37,10 @@ pub(crate) struct Engines {
     takes_nearest: bool,
 }
 
-impl Engines {
-    pub(crate) async fn read(context: &Context<'_>) -> Result<Engines> {
-        let hosts: Vec<Stored<Host>> = context.list().await?;
-        let mut engines = Engines {
+impl AvailableEngines {
+    pub(crate) async fn read(context: &RequestContext<'_>) -> Result<AvailableEngines> {
+        let hosts: Vec<StoredRecord<HostEngineList>> = context.list().await?;
+        let mut engines = AvailableEngines {
             versions: BTreeMap::new(),
             zones_reported: BTreeSet::new(),
             sentinel_zones: BTreeSet::new(),
@@ -70,7 +70,7 @@ impl Engines {
     }
 
     /// Versions of an engine, newest first.
-    fn versions(&self, engine: Engine) -> impl Iterator<Item = &str> {
+    fn versions(&self, engine: CacheEngine) -> impl Iterator<Item = &str> {
         let all = self.versions.iter().rev();
         all.filter(move |((of, _), _)| *of == engine)
             .map(|(_, (version, _))| version.as_str())
@@ -83,9 +83,9 @@ impl Engines {
         };
         // Any installed Valkey can substitute for version 7.2, so offer that version's parameter group family too.
         let first = self
-            .versions(Engine::Valkey)
+            .versions(CacheEngine::Valkey)
             .next()
-            .and_then(|_| family_of(Engine::Valkey, FIRST_VALKEY));
+            .and_then(|_| family_of(CacheEngine::Valkey, FIRST_VALKEY));
         let has_engine = |family: &&str| {
             engine_of_family(family).is_some_and(|engine| self.versions(engine).next().is_some())
         };
@@ -101,8 +101,8 @@ impl Engines {
     }
 
     /// The engine version to use for a request that names only a parameter group of this family.
-    pub(crate) fn of_family(&self, engine: Engine, family: &str) -> Option<&str> {
-        let first = (engine == Engine::Valkey).then_some(FIRST_VALKEY);
+    pub(crate) fn of_family(&self, engine: CacheEngine, family: &str) -> Option<&str> {
+        let first = (engine == CacheEngine::Valkey).then_some(FIRST_VALKEY);
         let mut versions = self.versions(engine).chain(first);
         let of_aws = AWS_FAMILIES
             .into_iter()
@@ -117,7 +117,7 @@ impl Engines {
         let of = |family: String| {
             let plain = (default_group(&family, false), family.clone());
             let cluster = (default_group(&family, true), family.clone());
-            let both = !family.starts_with(Engine::Memcached.as_str());
+            let both = !family.starts_with(CacheEngine::Memcached.as_str());
             [Some(plain), both.then_some(cluster)]
         };
         self.families().into_iter().flat_map(of).flatten().collect()
@@ -126,8 +126,8 @@ impl Engines {
     /// The version that a request means: the newest of all, or the newest of those with the requested prefix.
     pub(crate) fn resolve(
         &self,
-        context: &Context<'_>,
-        engine: Engine,
+        context: &RequestContext<'_>,
+        engine: CacheEngine,
         requested: Option<&str>,
     ) -> Result<String> {
         if self.zones_reported.is_empty() {
@@ -144,7 +144,8 @@ impl Engines {
         }
         let begins =
             |version: &&&str| requested.is_none_or(|requested| begins_with(version, requested));
-        let stands = |version: &&&str| requested.is_some_and(|a| stands_for(engine, version, a));
+        let stands =
+            |version: &&&str| requested.is_some_and(|a| can_substitute_for(engine, version, a));
         let mut versions = offered.iter();
         let found = versions
             .find(begins)
@@ -159,9 +160,10 @@ impl Engines {
     }
 
     /// The installed version that substitutes for a missing one, if the region allows that: the next higher, or else the highest.
-    fn substitute(&self, engine: Engine, requested: &str) -> Option<&str> {
-        let is_meant =
-            |version| begins_with(version, requested) || stands_for(engine, version, requested);
+    fn substitute(&self, engine: CacheEngine, requested: &str) -> Option<&str> {
+        let is_meant = |version| {
+            begins_with(version, requested) || can_substitute_for(engine, version, requested)
+        };
         if !self.takes_nearest || self.versions(engine).any(is_meant) {
             return None;
         }
@@ -175,7 +177,7 @@ impl Engines {
     /// The version to report to users, if a different installed version stands in for the requested one.
     pub(crate) fn reported_version(
         &self,
-        engine: Engine,
+        engine: CacheEngine,
         resolved: &str,
         requested: Option<&str>,
     ) -> Option<String> {
@@ -189,8 +191,8 @@ impl Engines {
     /// their engines: cache nodes are then placed once they have.
     pub(crate) fn check_zones(
         &self,
-        context: &Context<'_>,
-        engine: Engine,
+        context: &RequestContext<'_>,
+        engine: CacheEngine,
         version: &str,
         zones: &[ZoneName],
     ) -> Result<()> {
@@ -210,7 +212,7 @@ impl Engines {
     }
 
     /// Checks that there are Sentinels enough for automatic failover.
-    pub(crate) fn check_sentinels(&self, context: &Context<'_>) -> Result<()> {
+    pub(crate) fn check_sentinels(&self, context: &RequestContext<'_>) -> Result<()> {
         if !self.has_reported(context) || self.sentinel_zones.len() >= SENTINEL_ZONES_MIN {
             return Ok(());
         }
@@ -244,19 +246,19 @@ impl Engines {
 
     /// Whether a new cache can hide the CONFIG command from clients: a Sentinel of an earlier release could not fail the cache
     /// over.
-    pub(crate) fn hide_config(&self, context: &Context<'_>) -> bool {
+    pub(crate) fn hide_config(&self, context: &RequestContext<'_>) -> bool {
         self.has_reported(context) && self.all_hide_config
     }
 
-    fn has_reported(&self, context: &Context<'_>) -> bool {
+    fn has_reported(&self, context: &RequestContext<'_>) -> bool {
         let mut zones = context.region.zones.iter();
         zones.all(|zone| self.zones_reported.contains(zone))
     }
 }
 
 /// Refuses to give a cache's data to an engine that cannot read it.
-pub(crate) fn check_reads(engine: Engine, version: &str, from: &Settings) -> Result<()> {
-    let is_related = (engine == Engine::Memcached) == (from.engine == Engine::Memcached);
+pub(crate) fn check_reads(engine: CacheEngine, version: &str, from: &CacheSettings) -> Result<()> {
+    let is_related = (engine == CacheEngine::Memcached) == (from.engine == CacheEngine::Memcached);
     if is_related && reads_data_of((engine, version), (from.engine, &from.engine_version)) {
         return Ok(());
     }
@@ -267,8 +269,8 @@ pub(crate) fn check_reads(engine: Engine, version: &str, from: &Settings) -> Res
 }
 
 /// Parses the request parameter `Engine`: `redis`, `valkey` or `memcached`, in any case.
-pub(crate) fn engine(name: &str) -> Result<Engine> {
-    Engine::from_name(&name.to_ascii_lowercase()).ok_or_else(|| {
+pub(crate) fn engine(name: &str) -> Result<CacheEngine> {
+    CacheEngine::from_name(&name.to_ascii_lowercase()).ok_or_else(|| {
         ElastiCacheError::InvalidValue(format!(
             "Invalid value '{name}' for Engine. Valid values are: redis, valkey, memcached."
         ))
@@ -276,19 +278,19 @@ pub(crate) fn engine(name: &str) -> Result<Engine> {
 }
 
 /// `DescribeCacheEngineVersions`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let default_only = context.params.flag("DefaultOnly")?;
-    let mut rows: Vec<(Engine, String, String)> = Vec::new();
+    let mut rows: Vec<(CacheEngine, String, String)> = Vec::new();
     for ((engine, _), (version, _)) in engines.versions.iter().rev() {
         let family = family_of(*engine, version).unwrap_or_default();
         let wanted = params
             .text("Engine")
             .is_none_or(|requested| requested.eq_ignore_ascii_case(engine.as_str()))
             && params.text("EngineVersion").is_none_or(|requested| {
-                begins_with(version, requested) || stands_for(*engine, version, requested)
+                begins_with(version, requested) || can_substitute_for(*engine, version, requested)
             })
             && params
                 .text("CacheParameterGroupFamily")
@@ -305,7 +307,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     });
     Ok(
         page.into_result("CacheEngineVersions", |(engine, version, family)| {
-            Element::new("CacheEngineVersion")
+            XmlElement::new("CacheEngineVersion")
                 .field("Engine", engine)
                 .field("EngineVersion", &version)
                 .field("CacheParameterGroupFamily", family)
@@ -325,19 +327,19 @@ fn begins_with(version: &str, requested: &str) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
-fn title(engine: Engine) -> &'static str {
+fn title(engine: CacheEngine) -> &'static str {
     match engine {
-        Engine::Redis => "Redis",
-        Engine::Valkey => "Valkey",
-        Engine::Memcached => "memcached",
+        CacheEngine::Redis => "Redis",
+        CacheEngine::Valkey => "Valkey",
+        CacheEngine::Memcached => "memcached",
     }
 }
 
 /// The Debian package of an engine.
-fn package(engine: Engine) -> &'static str {
+fn package(engine: CacheEngine) -> &'static str {
     match engine {
-        Engine::Redis => "redis-server",
-        Engine::Valkey => "valkey-server",
-        Engine::Memcached => "memcached",
+        CacheEngine::Redis => "redis-server",
+        CacheEngine::Valkey => "valkey-server",
+        CacheEngine::Memcached => "memcached",
     }
 }

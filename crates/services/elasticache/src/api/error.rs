@@ -5,16 +5,16 @@
 use http::StatusCode;
 
 use quorate_base::RegionName;
-use quorate_control::{CatalogError, Contested};
+use quorate_control::{CatalogError, MaybeConflict};
 use quorate_kms::KeyError;
 use quorate_wire::error::{INTERNAL, InputError, UNAVAILABLE, absent, bad};
 use quorate_wire::error_table;
 use quorate_wire::query::QueryError;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
 /// The kind of a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum ErrorResourceKind {
     /// A replication group.
     ReplicationGroup,
     /// A cache cluster.
@@ -39,9 +39,9 @@ error_table! {
     ElastiCacheError {
         Query(error: QueryError) => (error.status(), error.code()), "{error}";
         Catalog(error: CatalogError) => if matches!(error, CatalogError::Unreadable { .. }) { INTERNAL } else { UNAVAILABLE }, "{error}";
-        NotFound(kind: Kind, id: String) => not_found_code(*kind), "{}", not_found(*kind, id);
-        AlreadyExists(kind: Kind, id: String) => bad(already_exists_code(*kind)), "{}", already_exists(*kind, id);
-        InvalidState(kind: Kind, why: String) => bad(invalid_state_code(*kind)), "{why}";
+        NotFound(kind: ErrorResourceKind, id: String) => not_found_code(*kind), "{}", not_found(*kind, id);
+        AlreadyExists(kind: ErrorResourceKind, id: String) => bad(already_exists_code(*kind)), "{}", already_exists(*kind, id);
+        InvalidState(kind: ErrorResourceKind, why: String) => bad(invalid_state_code(*kind)), "{why}";
         UnknownAction(name: String) => bad("InvalidAction"), "{}", quorate_wire::unsupported::ELASTICACHE.explain(name)
             .unwrap_or_else(|| format!("Could not find operation {name} for version 2015-02-02"));
         InvalidValue(why: String) => bad("InvalidParameterValue"), "{why}";
@@ -69,7 +69,7 @@ error_table! {
 /// The result of a step of a handler.
 pub(crate) type Result<T, E = ElastiCacheError> = std::result::Result<T, E>;
 /// The result of a handler: the content of its answer's result element, which is empty for actions that have none.
-pub(crate) type Reply = Result<Vec<Element>>;
+pub(crate) type Reply = Result<Vec<XmlElement>>;
 
 /// Refuses request parameters that conflict with each other or with the resource.
 pub(crate) fn refused<T>(why: impl Into<String>) -> Result<T> {
@@ -107,78 +107,80 @@ impl From<KeyError> for ElastiCacheError {
     }
 }
 
-impl Contested for ElastiCacheError {
+impl MaybeConflict for ElastiCacheError {
     fn is_conflict(&self) -> bool {
         matches!(self, Self::Catalog(e) if e.is_conflict())
     }
 }
 
-fn not_found(kind: Kind, id: &str) -> String {
+fn not_found(kind: ErrorResourceKind, id: &str) -> String {
     match kind {
-        Kind::ReplicationGroup => format!("ReplicationGroup {id} not found."),
-        Kind::CacheCluster => format!("CacheCluster not found: {id}"),
-        Kind::ParameterGroup => format!("CacheParameterGroup not found: {id}"),
-        Kind::SubnetGroup => format!("Cache Subnet Group {id} does not exist."),
-        Kind::Snapshot => format!("Snapshot {id} not found."),
-        Kind::User => format!("User {id} not found."),
-        Kind::UserGroup => format!("User Group {id} not found."),
-        Kind::ServerlessCache => format!("Serverless cache {id} not found."),
-        Kind::ServerlessSnapshot => format!("Serverless cache snapshot {id} not found."),
+        ErrorResourceKind::ReplicationGroup => format!("ReplicationGroup {id} not found."),
+        ErrorResourceKind::CacheCluster => format!("CacheCluster not found: {id}"),
+        ErrorResourceKind::ParameterGroup => format!("CacheParameterGroup not found: {id}"),
+        ErrorResourceKind::SubnetGroup => format!("Cache Subnet Group {id} does not exist."),
+        ErrorResourceKind::Snapshot => format!("Snapshot {id} not found."),
+        ErrorResourceKind::User => format!("User {id} not found."),
+        ErrorResourceKind::UserGroup => format!("User Group {id} not found."),
+        ErrorResourceKind::ServerlessCache => format!("Serverless cache {id} not found."),
+        ErrorResourceKind::ServerlessSnapshot => {
+            format!("Serverless cache snapshot {id} not found.")
+        }
     }
 }
 
-fn already_exists(kind: Kind, id: &str) -> String {
+fn already_exists(kind: ErrorResourceKind, id: &str) -> String {
     match kind {
-        Kind::ReplicationGroup => format!("Replication group {id} already exists."),
-        Kind::CacheCluster => format!("Cache cluster {id} already exists."),
-        Kind::ParameterGroup => format!("CacheParameterGroup {id} already exists."),
-        Kind::SubnetGroup => format!("Cache subnet group {id} already exists."),
-        Kind::Snapshot => format!("Snapshot with specified name {id} already exists."),
-        Kind::User => format!("User {id} already exists."),
-        Kind::UserGroup => format!("User Group {id} already exists."),
-        Kind::ServerlessCache => format!("A cache named {id} already exists."),
-        Kind::ServerlessSnapshot => format!("A snapshot named {id} already exists."),
+        ErrorResourceKind::ReplicationGroup => format!("Replication group {id} already exists."),
+        ErrorResourceKind::CacheCluster => format!("Cache cluster {id} already exists."),
+        ErrorResourceKind::ParameterGroup => format!("CacheParameterGroup {id} already exists."),
+        ErrorResourceKind::SubnetGroup => format!("Cache subnet group {id} already exists."),
+        ErrorResourceKind::Snapshot => format!("Snapshot with specified name {id} already exists."),
+        ErrorResourceKind::User => format!("User {id} already exists."),
+        ErrorResourceKind::UserGroup => format!("User Group {id} already exists."),
+        ErrorResourceKind::ServerlessCache => format!("A cache named {id} already exists."),
+        ErrorResourceKind::ServerlessSnapshot => format!("A snapshot named {id} already exists."),
     }
 }
 
-fn not_found_code(kind: Kind) -> (StatusCode, &'static str) {
+fn not_found_code(kind: ErrorResourceKind) -> (StatusCode, &'static str) {
     match kind {
-        Kind::ReplicationGroup => absent("ReplicationGroupNotFoundFault"),
-        Kind::CacheCluster => absent("CacheClusterNotFound"),
-        Kind::ParameterGroup => absent("CacheParameterGroupNotFound"),
-        Kind::SubnetGroup => bad("CacheSubnetGroupNotFoundFault"),
-        Kind::Snapshot => absent("SnapshotNotFoundFault"),
-        Kind::User => absent("UserNotFound"),
-        Kind::UserGroup => absent("UserGroupNotFound"),
-        Kind::ServerlessCache => absent("ServerlessCacheNotFoundFault"),
-        Kind::ServerlessSnapshot => absent("ServerlessCacheSnapshotNotFoundFault"),
+        ErrorResourceKind::ReplicationGroup => absent("ReplicationGroupNotFoundFault"),
+        ErrorResourceKind::CacheCluster => absent("CacheClusterNotFound"),
+        ErrorResourceKind::ParameterGroup => absent("CacheParameterGroupNotFound"),
+        ErrorResourceKind::SubnetGroup => bad("CacheSubnetGroupNotFoundFault"),
+        ErrorResourceKind::Snapshot => absent("SnapshotNotFoundFault"),
+        ErrorResourceKind::User => absent("UserNotFound"),
+        ErrorResourceKind::UserGroup => absent("UserGroupNotFound"),
+        ErrorResourceKind::ServerlessCache => absent("ServerlessCacheNotFoundFault"),
+        ErrorResourceKind::ServerlessSnapshot => absent("ServerlessCacheSnapshotNotFoundFault"),
     }
 }
 
-fn already_exists_code(kind: Kind) -> &'static str {
+fn already_exists_code(kind: ErrorResourceKind) -> &'static str {
     match kind {
-        Kind::ReplicationGroup => "ReplicationGroupAlreadyExists",
-        Kind::CacheCluster => "CacheClusterAlreadyExists",
-        Kind::ParameterGroup => "CacheParameterGroupAlreadyExists",
-        Kind::SubnetGroup => "CacheSubnetGroupAlreadyExists",
-        Kind::Snapshot => "SnapshotAlreadyExistsFault",
-        Kind::User => "UserAlreadyExists",
-        Kind::UserGroup => "UserGroupAlreadyExists",
-        Kind::ServerlessCache => "ServerlessCacheAlreadyExistsFault",
-        Kind::ServerlessSnapshot => "ServerlessCacheSnapshotAlreadyExistsFault",
+        ErrorResourceKind::ReplicationGroup => "ReplicationGroupAlreadyExists",
+        ErrorResourceKind::CacheCluster => "CacheClusterAlreadyExists",
+        ErrorResourceKind::ParameterGroup => "CacheParameterGroupAlreadyExists",
+        ErrorResourceKind::SubnetGroup => "CacheSubnetGroupAlreadyExists",
+        ErrorResourceKind::Snapshot => "SnapshotAlreadyExistsFault",
+        ErrorResourceKind::User => "UserAlreadyExists",
+        ErrorResourceKind::UserGroup => "UserGroupAlreadyExists",
+        ErrorResourceKind::ServerlessCache => "ServerlessCacheAlreadyExistsFault",
+        ErrorResourceKind::ServerlessSnapshot => "ServerlessCacheSnapshotAlreadyExistsFault",
     }
 }
 
-fn invalid_state_code(kind: Kind) -> &'static str {
+fn invalid_state_code(kind: ErrorResourceKind) -> &'static str {
     match kind {
-        Kind::ReplicationGroup => "InvalidReplicationGroupState",
-        Kind::CacheCluster => "InvalidCacheClusterState",
-        Kind::ParameterGroup => "InvalidCacheParameterGroupState",
-        Kind::SubnetGroup => "CacheSubnetGroupInUse",
-        Kind::Snapshot => "InvalidSnapshotState",
-        Kind::User => "InvalidUserState",
-        Kind::UserGroup => "InvalidUserGroupState",
-        Kind::ServerlessCache => "InvalidServerlessCacheStateFault",
-        Kind::ServerlessSnapshot => "InvalidServerlessCacheSnapshotStateFault",
+        ErrorResourceKind::ReplicationGroup => "InvalidReplicationGroupState",
+        ErrorResourceKind::CacheCluster => "InvalidCacheClusterState",
+        ErrorResourceKind::ParameterGroup => "InvalidCacheParameterGroupState",
+        ErrorResourceKind::SubnetGroup => "CacheSubnetGroupInUse",
+        ErrorResourceKind::Snapshot => "InvalidSnapshotState",
+        ErrorResourceKind::User => "InvalidUserState",
+        ErrorResourceKind::UserGroup => "InvalidUserGroupState",
+        ErrorResourceKind::ServerlessCache => "InvalidServerlessCacheStateFault",
+        ErrorResourceKind::ServerlessSnapshot => "InvalidServerlessCacheSnapshotStateFault",
     }
 }

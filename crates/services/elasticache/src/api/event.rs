@@ -1,12 +1,12 @@
 //! `DescribeEvents`.
 
 use quorate_base::UnixMillis;
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
+use quorate_wire::event_time_range::read_period;
 use quorate_wire::page::PageRequest;
-use quorate_wire::period::read_period;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::api::{Context, Reply, invalid};
+use crate::api::{Reply, RequestContext, invalid};
 use crate::model::{Event, EventSource};
 
 /// The `SourceType` values that clients may filter by. Those for resources that Quorate lacks never match.
@@ -23,7 +23,7 @@ const SOURCE_TYPES: [&str; 9] = [
 ];
 
 /// `DescribeEvents`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
     let period = read_period(params, UnixMillis::now())?;
@@ -35,8 +35,8 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         ));
     }
     let source_id = params.text("SourceIdentifier").map(str::to_ascii_lowercase);
-    let mut events: Vec<Stored<Event>> = context.list().await?;
-    events.retain(|Stored { record: event, .. }| {
+    let mut events: Vec<StoredRecord<Event>> = context.list().await?;
+    events.retain(|StoredRecord { record: event, .. }| {
         period.contains(&event.at)
             && source_type.is_none_or(|requested| requested == word(event.source))
             && source_id
@@ -44,13 +44,15 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
                 .is_none_or(|requested| *requested == event.source_id)
     });
     let page = page.cut(events, |event| event.id.clone());
-    Ok(page.into_result("Events", |Stored { record: event, .. }| {
-        Element::new("Event")
-            .field("SourceIdentifier", &event.source_id)
-            .field("SourceType", word(event.source))
-            .field("Message", &event.message)
-            .field("Date", event.at)
-    }))
+    Ok(
+        page.into_result("Events", |StoredRecord { record: event, .. }| {
+            XmlElement::new("Event")
+                .field("SourceIdentifier", &event.source_id)
+                .field("SourceType", word(event.source))
+                .field("Message", &event.message)
+                .field("Date", event.at)
+        }),
+    )
 }
 
 fn word(source: EventSource) -> &'static str {

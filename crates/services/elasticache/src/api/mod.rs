@@ -5,35 +5,35 @@
 
 mod cache;
 mod cache_cluster;
-mod check;
 mod context;
 mod dispatch;
 mod engines;
 mod error;
 mod event;
-pub mod members;
 mod model;
 mod node_type;
 mod notification;
 mod parameter_group;
+mod permission_rules;
 mod permissions;
 mod region;
 mod replication_group;
-mod rules;
+pub mod request_params;
 mod serverless;
 mod service;
 mod snapshot;
 mod subnet_group;
 mod tags;
 mod user;
+mod validation;
 
 #[cfg(test)]
 pub(crate) mod tests;
 
-use context::Context;
+use context::RequestContext;
 use error::{Reply, Result, invalid, refused};
 
-pub use error::{ElastiCacheError, Kind};
+pub use error::{ElastiCacheError, ErrorResourceKind};
 pub use permissions::complete;
 pub use region::ElastiCacheRegion;
 pub use service::elasticache_service;

@@ -1,15 +1,15 @@
 //! `ListAllowedNodeTypeModifications`.
 
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::api::cache::Caches;
-use crate::api::{Context, Reply, refused};
+use crate::api::cache::CacheInventory;
+use crate::api::{Reply, RequestContext, refused};
 use crate::offerings::{find_node_type, node_types};
 
 /// `ListAllowedNodeTypeModifications`: every other node type, by whether it has more memory.
-pub(crate) async fn list_allowed(context: &Context<'_>) -> Reply {
+pub(crate) async fn list_allowed(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let caches = Caches::read(context).await?;
+    let caches = CacheInventory::read(context).await?;
     let stored = match (
         params.text("CacheClusterId"),
         params.text("ReplicationGroupId"),
@@ -25,7 +25,7 @@ pub(crate) async fn list_allowed(context: &Context<'_>) -> Reply {
     let list = |name: &'static str, up: bool| {
         let others = node_types().iter().filter(|node| node.name != now);
         let fits = others.filter(|node| (node.maxmemory_bytes >= memory) == up);
-        Element::list(name, fits, |node| Element::text("member", node.name))
+        XmlElement::list(name, fits, |node| XmlElement::text("member", node.name))
     };
     Ok(vec![
         list("ScaleUpModifications", true),

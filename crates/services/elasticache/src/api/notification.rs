@@ -1,9 +1,9 @@
 //! The messages that ElastiCache publishes to SNS.
 
-use quorate_wire::members::Holder;
+use quorate_wire::parameters::ParameterRecord;
 use serde_json::{Value, json};
 
-use crate::model::{Event, Settings};
+use crate::model::{CacheSettings, Event};
 
 /// The prefixes of event messages, each with its name in AWS's "Event Notifications and Amazon SNS".
 const NAMES: [(&str, &str); 11] = [
@@ -23,7 +23,7 @@ const NAMES: [(&str, &str); 11] = [
     ("Deleted", "DeleteCacheClusterComplete"),
 ];
 
-impl Settings {
+impl CacheSettings {
     /// The ARN of the SNS topic that gets the cache's events; none if there is none, or it is inactive.
     pub fn active_topic(&self) -> Option<&str> {
         self.notification_topic_arn.as_deref().filter(|arn| {

@@ -5,41 +5,44 @@
 
 use std::collections::BTreeMap;
 
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_wire::page::PageRequest;
 use quorate_wire::query::QueryError;
 use quorate_wire::tags::read_tags;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::api::cache::Caches;
-use crate::api::engines::Engines;
-use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, check, invalid, refused};
-use crate::model::{Cache, Member, MemberState, ParameterGroup, settings_digest};
-use crate::offerings::{Parameter, find_parameter, parameters_of};
+use crate::api::cache::CacheInventory;
+use crate::api::engines::AvailableEngines;
+use crate::api::{
+    ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, invalid, refused,
+    validation,
+};
+use crate::model::{Cache, MemberState, ParameterGroup, ShardMember, settings_digest};
+use crate::offerings::{ParameterDefinition, find_parameter, parameters_of};
 
 /// How many parameters one call may change.
 const PARAMETERS_MAX: usize = 20;
 const SOURCES: [&str; 3] = ["user", "system", "engine-default"];
 
 /// A parameter group that was looked up by name: a stored one or a default one.
-pub(crate) struct FoundGroup {
+pub(crate) struct ResolvedParameterGroup {
     pub(crate) name: String,
     pub(crate) family: String,
     /// The parameter group's catalog record; none for a default group, which is not stored.
-    pub(crate) stored: Option<Stored<ParameterGroup>>,
+    pub(crate) stored: Option<StoredRecord<ParameterGroup>>,
 }
 
-impl FoundGroup {
-    fn of(stored: Stored<ParameterGroup>) -> FoundGroup {
-        FoundGroup {
+impl ResolvedParameterGroup {
+    fn of(stored: StoredRecord<ParameterGroup>) -> ResolvedParameterGroup {
+        ResolvedParameterGroup {
             name: stored.id.clone(),
             family: stored.record.family.clone(),
             stored: Some(stored),
         }
     }
 
-    fn of_default((name, family): (String, String)) -> FoundGroup {
-        FoundGroup {
+    fn of_default((name, family): (String, String)) -> ResolvedParameterGroup {
+        ResolvedParameterGroup {
             name,
             family,
             stored: None,
@@ -67,10 +70,10 @@ impl FoundGroup {
     }
 
     /// The parameter group's catalog record. Fails for a default group, which can be neither changed nor deleted.
-    fn require_stored(self) -> Result<Stored<ParameterGroup>> {
+    fn require_stored(self) -> Result<StoredRecord<ParameterGroup>> {
         self.stored.ok_or_else(|| {
             ElastiCacheError::InvalidState(
-                Kind::ParameterGroup,
+                ErrorResourceKind::ParameterGroup,
                 format!(
                     "The default cache parameter group {} cannot be modified or deleted: create a group of your own.",
                     self.name
@@ -79,11 +82,11 @@ impl FoundGroup {
         })
     }
 
-    fn to_element(&self, context: &Context<'_>) -> Element {
+    fn to_element(&self, context: &RequestContext<'_>) -> XmlElement {
         let default = format!("Default parameter group for {}", self.family);
         let stored = self.stored.as_ref();
         let description = stored.map_or(&default, |stored| &stored.record.description);
-        Element::new("CacheParameterGroup")
+        XmlElement::new("CacheParameterGroup")
             .field("CacheParameterGroupName", &self.name)
             .field("CacheParameterGroupFamily", &self.family)
             .field("Description", description)
@@ -100,7 +103,11 @@ fn cluster_mode_of(group: &ParameterGroup) -> Option<bool> {
 }
 
 /// `ParameterApplyStatus` of one member.
-pub(crate) fn apply_status(context: &Context<'_>, cache: &Cache, member: &Member) -> &'static str {
+pub(crate) fn apply_status(
+    context: &RequestContext<'_>,
+    cache: &Cache,
+    member: &ShardMember,
+) -> &'static str {
     match context
         .catalog()
         .view()
@@ -121,10 +128,10 @@ pub(crate) fn apply_status(context: &Context<'_>, cache: &Cache, member: &Member
 }
 
 /// `CreateCacheParameterGroup`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let parameter = "CacheParameterGroupName";
-    let name = check::name(parameter, params.required(parameter)?)?;
+    let name = validation::name(parameter, params.required(parameter)?)?;
     let family = params.required("CacheParameterGroupFamily")?;
     check_family(context, family).await?;
     let group = ParameterGroup {
@@ -133,26 +140,31 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         settings: BTreeMap::new(),
         tags: read_tags(params)?,
     };
-    let revision = context.insert(&name, &group, Kind::ParameterGroup).await?;
-    let stored = Stored {
+    let revision = context
+        .insert(&name, &group, ErrorResourceKind::ParameterGroup)
+        .await?;
+    let stored = StoredRecord {
         id: name,
         revision,
         record: group,
     };
-    Ok(vec![FoundGroup::of(stored).to_element(context)])
+    Ok(vec![ResolvedParameterGroup::of(stored).to_element(context)])
 }
 
 /// `DescribeCacheParameterGroups`.
-pub(crate) async fn describe_groups(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe_groups(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
     let groups = match context.params.text("CacheParameterGroupName") {
         Some(name) => vec![find(context, name).await?],
         None => {
-            let stored: Vec<Stored<ParameterGroup>> = context.list().await?;
-            let defaults = Engines::read(context).await?.default_groups().into_iter();
-            let defaults = defaults.map(FoundGroup::of_default);
+            let stored: Vec<StoredRecord<ParameterGroup>> = context.list().await?;
+            let defaults = AvailableEngines::read(context)
+                .await?
+                .default_groups()
+                .into_iter();
+            let defaults = defaults.map(ResolvedParameterGroup::of_default);
             defaults
-                .chain(stored.into_iter().map(FoundGroup::of))
+                .chain(stored.into_iter().map(ResolvedParameterGroup::of))
                 .collect()
         }
     };
@@ -161,9 +173,9 @@ pub(crate) async fn describe_groups(context: &Context<'_>) -> Reply {
 }
 
 /// `DescribeCacheParameters`.
-pub(crate) async fn describe_parameters(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe_parameters(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
-    let source = check::word(&context.params, "Source", &SOURCES)?;
+    let source = validation::word(&context.params, "Source", &SOURCES)?;
     let name = context.params.required("CacheParameterGroupName")?;
     let group = find(context, name).await?;
     let mut rows = values(&group);
@@ -177,21 +189,21 @@ pub(crate) async fn describe_parameters(context: &Context<'_>) -> Reply {
 }
 
 /// `DescribeEngineDefaultParameters`.
-pub(crate) async fn describe_defaults(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe_defaults(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
     let family = context.params.required("CacheParameterGroupFamily")?;
     check_family(context, family).await?;
-    let group = FoundGroup::of_default((String::new(), family.to_owned()));
+    let group = ResolvedParameterGroup::of_default((String::new(), family.to_owned()));
     let page = page.cut(values(&group), |(parameter, ..)| parameter.name.to_owned());
     let rows = page.into_result("Parameters", |(parameter, value, source)| {
         to_element(&group.family, parameter, &value, source)
     });
-    let defaults = Element::new("EngineDefaults").field("CacheParameterGroupFamily", family);
+    let defaults = XmlElement::new("EngineDefaults").field("CacheParameterGroupFamily", family);
     Ok(vec![defaults.with_all(rows)])
 }
 
 /// `ModifyCacheParameterGroup`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let given = given(context)?;
     if given.is_empty() {
         return Err(QueryError::Missing(String::from("ParameterNameValues")).into());
@@ -213,7 +225,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 }
 
 /// `ResetCacheParameterGroup`.
-pub(crate) async fn reset(context: &Context<'_>) -> Reply {
+pub(crate) async fn reset(context: &RequestContext<'_>) -> Reply {
     let given = given(context)?;
     let all = context.params.flag("ResetAllParameters")?;
     if all != given.is_empty() {
@@ -235,14 +247,14 @@ pub(crate) async fn reset(context: &Context<'_>) -> Reply {
 }
 
 /// `DeleteCacheParameterGroup`.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required("CacheParameterGroupName")?;
     retry(|| async {
         let stored = find(context, name).await?.require_stored()?;
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         if let Some(user) = caches.find(|cache| cache.settings.parameter_group == stored.id) {
             return Err(ElastiCacheError::InvalidState(
-                Kind::ParameterGroup,
+                ErrorResourceKind::ParameterGroup,
                 format!(
                     "One or more cache clusters are still members of this parameter group {}, so the group cannot be \
                      deleted: {} is one.",
@@ -258,19 +270,27 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 }
 
 /// The parameter group with this name.
-pub(crate) async fn find(context: &Context<'_>, name: &str) -> Result<FoundGroup> {
+pub(crate) async fn find(
+    context: &RequestContext<'_>,
+    name: &str,
+) -> Result<ResolvedParameterGroup> {
     let id = name.to_ascii_lowercase();
-    let mut defaults = Engines::read(context).await?.default_groups().into_iter();
+    let mut defaults = AvailableEngines::read(context)
+        .await?
+        .default_groups()
+        .into_iter();
     if let Some(default) = defaults.find(|(name, _)| *name == id) {
-        return Ok(FoundGroup::of_default(default));
+        return Ok(ResolvedParameterGroup::of_default(default));
     }
-    Ok(FoundGroup::of(
-        context.find(Kind::ParameterGroup, name).await?,
+    Ok(ResolvedParameterGroup::of(
+        context
+            .find(ErrorResourceKind::ParameterGroup, name)
+            .await?,
     ))
 }
 
-async fn check_family(context: &Context<'_>, family: &str) -> Result<()> {
-    let families = Engines::read(context).await?.families();
+async fn check_family(context: &RequestContext<'_>, family: &str) -> Result<()> {
+    let families = AvailableEngines::read(context).await?.families();
     if families.contains(family) {
         return Ok(());
     }
@@ -286,9 +306,11 @@ async fn check_family(context: &Context<'_>, family: &str) -> Result<()> {
 }
 
 /// Lists each parameter of the group's family, with its value and its source: `user` or `system`.
-fn values(group: &FoundGroup) -> Vec<(&'static Parameter, String, &'static str)> {
+fn values(
+    group: &ResolvedParameterGroup,
+) -> Vec<(&'static ParameterDefinition, String, &'static str)> {
     let settings = group.stored.as_ref().map(|stored| &stored.record.settings);
-    let of = |parameter: &'static Parameter| {
+    let of = |parameter: &'static ParameterDefinition| {
         let set = settings.and_then(|settings| settings.get(parameter.name));
         let source = if set.is_some() { "user" } else { "system" };
         let default = match parameter.name {
@@ -301,13 +323,18 @@ fn values(group: &FoundGroup) -> Vec<(&'static Parameter, String, &'static str)>
     parameters_of(&group.family).into_iter().map(of).collect()
 }
 
-fn to_element(family: &str, parameter: &Parameter, value: &str, source: &str) -> Element {
+fn to_element(
+    family: &str,
+    parameter: &ParameterDefinition,
+    value: &str,
+    source: &str,
+) -> XmlElement {
     let oldest = if family.starts_with("memcached") {
         "1.4"
     } else {
         "6.0"
     };
-    Element::new("Parameter")
+    XmlElement::new("Parameter")
         .field("ParameterName", parameter.name)
         .field("ParameterValue", value)
         .field(
@@ -332,9 +359,9 @@ fn to_element(family: &str, parameter: &Parameter, value: &str, source: &str) ->
         .field("ChangeType", parameter.change.as_str())
 }
 
-type Given = Vec<(String, Option<String>)>;
+type RequestedParameterValues = Vec<(String, Option<String>)>;
 
-fn given(context: &Context<'_>) -> Result<Given> {
+fn given(context: &RequestContext<'_>) -> Result<RequestedParameterValues> {
     let structures = context
         .params
         .structures("ParameterNameValues", "ParameterNameValue");
@@ -351,7 +378,7 @@ fn given(context: &Context<'_>) -> Result<Given> {
     Ok(given)
 }
 
-fn known(family: &str, name: &str) -> Result<&'static Parameter> {
+fn known(family: &str, name: &str) -> Result<&'static ParameterDefinition> {
     find_parameter(family, name).ok_or_else(|| {
         ElastiCacheError::InvalidValue(format!(
             "The parameter {name} is not a parameter of family {family}."
@@ -360,7 +387,7 @@ fn known(family: &str, name: &str) -> Result<&'static Parameter> {
 }
 
 async fn change(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     edit: impl Fn(&mut ParameterGroup) -> Result<()> + Sync,
 ) -> Reply {
     let name = context.params.required("CacheParameterGroupName")?;
@@ -369,7 +396,7 @@ async fn change(
         let mut group = stored.record.clone();
         edit(&mut group)?;
         check_cluster_mode(context, &stored.id, &group).await?;
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         for cache in caches
             .all()
             .filter(|it| it.record.settings.parameter_group == stored.id)
@@ -377,7 +404,7 @@ async fn change(
             keep_databases(&cache.record, Some(&stored.record), Some(&group))?;
         }
         context.commit(Txn::new().replace(&stored, &group)).await?;
-        Ok(vec![Element::text("CacheParameterGroupName", stored.id)])
+        Ok(vec![XmlElement::text("CacheParameterGroupName", stored.id)])
     })
     .await
 }
@@ -404,17 +431,17 @@ pub(crate) fn keep_databases(
 
 /// Refuses a group whose `cluster-enabled` contradicts a cache that uses it.
 async fn check_cluster_mode(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
     group: &ParameterGroup,
 ) -> Result<()> {
-    let caches = Caches::read(context).await?;
+    let caches = CacheInventory::read(context).await?;
     let mode = cluster_mode_of(group);
     let is_of_other_mode = |Cache { settings, .. }: &Cache| {
         settings.parameter_group == name && mode == Some(!settings.cluster_mode)
     };
     match caches.find(is_of_other_mode) {
-        Some(Stored { id, .. }) => refused(format!(
+        Some(StoredRecord { id, .. }) => refused(format!(
             "The parameter cluster-enabled cannot change the cluster mode of {id}, which uses this group."
         )),
         None => Ok(()),

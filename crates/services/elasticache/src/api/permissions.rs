@@ -2,16 +2,16 @@
 
 use quorate_base::Arn;
 use quorate_control::{CatalogError, View};
-use quorate_kms::Via;
-use quorate_wire::access::keys::{ConditionKey, elasticache as key};
-use quorate_wire::access::{Demand, Depth, Need};
+use quorate_kms::CallingService;
+use quorate_wire::access::condition_keys::{ConditionKey, elasticache as key};
+use quorate_wire::access::{AllowRequirement, ContextDepth, RequiredPermission};
 use quorate_wire::model::Operations;
-use quorate_wire::query_rules::{mentions, with_request_tags};
+use quorate_wire::query_authorization::{mentions, with_request_tags};
 
-use crate::api::cache::Caches;
+use crate::api::cache::CacheInventory;
 use crate::api::model::{Op, member as m};
-use crate::api::rules::{Kind, Use, rule};
-use crate::api::{Context, Result, parameter_group};
+use crate::api::permission_rules::{ArnResourceKind, IamResourceUse, rule};
+use crate::api::{RequestContext, Result, parameter_group};
 use crate::model::{Cache, ParameterGroup, Snapshot, SubnetGroup, Tag, User, UserGroup};
 
 /// The most resources that one request can name: a user group and its 100 users.
@@ -56,46 +56,55 @@ const SWITCHES: [(ConditionKey, &str); 3] = [
     (key::AutomaticFailoverEnabled, m::AutomaticFailoverEnabled),
     (key::MultiAZEnabled, m::MultiAZEnabled),
 ];
-const VIA: Via<'static> = Via {
+const VIA: CallingService<'static> = CallingService {
     service: "elasticache",
     context: &[],
 };
 
-pub(super) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Need>> {
+pub(super) async fn needs(
+    context: &RequestContext<'_>,
+    depth: ContextDepth,
+) -> Result<Vec<RequiredPermission>> {
     let params = &context.params;
     let view = context.catalog().view();
     let Some(action) = Op::parse(context.action) else {
         return Ok(Vec::new());
     };
-    let on = |action: Op, arn: &str| Need::new(format!("elasticache:{}", action.name()), arn);
+    let on = |action: Op, arn: &str| {
+        RequiredPermission::new(format!("elasticache:{}", action.name()), arn)
+    };
     let mentioned = mentions(rule(action), params, RESOURCES_MAX)?;
     if mentioned.is_empty() {
         return Ok(vec![on(action, "*")]);
     }
     let has_source = mentioned
         .iter()
-        .any(|(used, _)| matches!(used, Use::Source(_)));
-    let caches = if has_source || depth == Depth::Keys {
-        Some(Caches::read(context).await?)
+        .any(|(used, _)| matches!(used, IamResourceUse::Source(_)));
+    let caches = if has_source || depth == ContextDepth::Keys {
+        Some(CacheInventory::read(context).await?)
     } else {
         None
     };
     let is_sharded = match (depth, action) {
-        (Depth::Keys, Op::CreateReplicationGroup) => Some(asks_for_cluster_mode(context).await?),
+        (ContextDepth::Keys, Op::CreateReplicationGroup) => {
+            Some(asks_for_cluster_mode(context).await?)
+        }
         (_, Op::ModifyReplicationGroup) => {
             params.text(m::ClusterMode).map(|mode| mode == "enabled")
         }
         _ => None,
     };
     let mut needs = Vec::new();
-    let mut steps = VIA.needs(view, params.text(m::KmsKeyId), Via::ATTACH)?;
+    let mut steps = VIA.needs(view, params.text(m::KmsKeyId), CallingService::ATTACH)?;
     for (used, name) in mentioned {
         let (kind, action) = match used {
-            Use::Plain(kind) | Use::Source(kind) | Use::Further(kind) => (kind, action),
-            Use::Creates(kind, other) => (kind, other),
-            Use::Bucket => {
+            IamResourceUse::Plain(kind)
+            | IamResourceUse::Source(kind)
+            | IamResourceUse::Further(kind) => (kind, action),
+            IamResourceUse::Creates(kind, other) => (kind, other),
+            IamResourceUse::Bucket => {
                 steps.push(
-                    Need::new("s3:PutObject", format!("arn:aws:s3:::{name}/*"))
+                    RequiredPermission::new("s3:PutObject", format!("arn:aws:s3:::{name}/*"))
                         .via("elasticache")
                         .with_unknown_service_keys(),
                 );
@@ -108,10 +117,10 @@ pub(super) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
             .as_ref()
             .and_then(|arn| arn.resource.split_once(':'))
             .unwrap_or((kind.word(), &name));
-        let kind = Kind::parse(word).unwrap_or(kind);
+        let kind = ArnResourceKind::parse(word).unwrap_or(kind);
         let mut need = on(action, &context.arn(kind.word(), id));
-        if matches!(used, Use::Further(_)) {
-            need = need.demanding(Demand::AllowIfStrict);
+        if matches!(used, IamResourceUse::Further(_)) {
+            need = need.demanding(AllowRequirement::AllowIfStrict);
         }
         if let Some(caches) = &caches {
             let tags = tags_of(context, caches, kind, id)?
@@ -123,11 +132,11 @@ pub(super) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
                 need.resource_tags(tags)
                     .key(key::ClusterModeEnabled, is_sharded),
             )?;
-            if matches!(used, Use::Source(_)) {
+            if matches!(used, IamResourceUse::Source(_)) {
                 steps.extend(VIA.source_needs(
                     view,
                     key_of(view, caches, kind, id)?.as_deref(),
-                    Via::ATTACH,
+                    CallingService::ATTACH,
                 )?);
             }
         }
@@ -144,7 +153,11 @@ pub(super) async fn needs(context: &Context<'_>, depth: Depth) -> Result<Vec<Nee
 ///
 /// # Errors
 /// When its record cannot be read.
-pub fn complete(view: &View, arn: &Arn, need: Need) -> std::result::Result<Need, CatalogError> {
+pub fn complete(
+    view: &View,
+    arn: &Arn,
+    need: RequiredPermission,
+) -> std::result::Result<RequiredPermission, CatalogError> {
     let group = view.read::<Cache>(
         arn.resource
             .strip_prefix("replicationgroup:")
@@ -159,13 +172,18 @@ pub fn complete(view: &View, arn: &Arn, need: Need) -> std::result::Result<Need,
 }
 
 /// The KMS key of a cache or a snapshot.
-fn key_of(view: &View, caches: &Caches, kind: Kind, id: &str) -> Result<Option<String>> {
+fn key_of(
+    view: &View,
+    caches: &CacheInventory,
+    kind: ArnResourceKind,
+    id: &str,
+) -> Result<Option<String>> {
     Ok(match kind {
-        Kind::Cluster => caches
+        ArnResourceKind::Cluster => caches
             .cluster(id)
             .ok()
             .and_then(|found| found.stored.record.settings.kms_key.clone()),
-        Kind::Group | Kind::Serverless => view
+        ArnResourceKind::Group | ArnResourceKind::Serverless => view
             .read::<Cache>(id)?
             .and_then(|it| it.record.settings.kms_key),
         _ => view
@@ -174,7 +192,7 @@ fn key_of(view: &View, caches: &Caches, kind: Kind, id: &str) -> Result<Option<S
     })
 }
 
-async fn asks_for_cluster_mode(context: &Context<'_>) -> Result<bool> {
+async fn asks_for_cluster_mode(context: &RequestContext<'_>) -> Result<bool> {
     let params = &context.params;
     let mut asks = params.text(m::ClusterMode) == Some("enabled")
         || params.integer(m::NumNodeGroups)? > Some(1);
@@ -191,7 +209,10 @@ async fn asks_for_cluster_mode(context: &Context<'_>) -> Result<bool> {
     Ok(asks)
 }
 
-fn with_keys(context: &Context<'_>, mut need: Need) -> Result<Need> {
+fn with_keys(
+    context: &RequestContext<'_>,
+    mut need: RequiredPermission,
+) -> Result<RequiredPermission> {
     let action = context.action;
     let params = &context.params;
     if !["Copy", "Create", "Decrease", "Increase", "Modify"]
@@ -275,14 +296,14 @@ fn with_keys(context: &Context<'_>, mut need: Need) -> Result<Need> {
 }
 
 fn tags_of(
-    context: &Context<'_>,
-    caches: &Caches,
-    kind: Kind,
+    context: &RequestContext<'_>,
+    caches: &CacheInventory,
+    kind: ArnResourceKind,
     id: &str,
 ) -> Result<Option<Vec<Tag>>> {
     let view = context.catalog().view();
     Ok(match kind {
-        Kind::Cluster => caches.cluster(id).ok().map(|found| {
+        ArnResourceKind::Cluster => caches.cluster(id).ok().map(|found| {
             let cache = &found.stored.record;
             let own = found.member.and_then(|(shard, number)| {
                 cache
@@ -296,13 +317,15 @@ fn tags_of(
             });
             own.unwrap_or(&cache.tags).clone()
         }),
-        Kind::Group | Kind::Serverless => view.read::<Cache>(id)?.map(|it| it.record.tags),
-        Kind::Parameters => view.read::<ParameterGroup>(id)?.map(|it| it.record.tags),
-        Kind::SubnetGroup => view.read::<SubnetGroup>(id)?.map(|it| it.record.tags),
-        Kind::Snapshot | Kind::ServerlessSnapshot => {
+        ArnResourceKind::Group | ArnResourceKind::Serverless => {
+            view.read::<Cache>(id)?.map(|it| it.record.tags)
+        }
+        ArnResourceKind::Parameters => view.read::<ParameterGroup>(id)?.map(|it| it.record.tags),
+        ArnResourceKind::SubnetGroup => view.read::<SubnetGroup>(id)?.map(|it| it.record.tags),
+        ArnResourceKind::Snapshot | ArnResourceKind::ServerlessSnapshot => {
             view.read::<Snapshot>(id)?.map(|it| it.record.tags)
         }
-        Kind::User => view.read::<User>(id)?.map(|it| it.record.tags),
-        Kind::UserGroup => view.read::<UserGroup>(id)?.map(|it| it.record.tags),
+        ArnResourceKind::User => view.read::<User>(id)?.map(|it| it.record.tags),
+        ArnResourceKind::UserGroup => view.read::<UserGroup>(id)?.map(|it| it.record.tags),
     })
 }

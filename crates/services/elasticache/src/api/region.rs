@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use quorate_base::{RegionName, WindowHour, ZoneName};
-use quorate_control::{Catalog, EndpointHost, EndpointPorts};
+use quorate_base::{BackupWindowHour, RegionName, ZoneName};
+use quorate_control::{Catalog, EndpointAllocator, EndpointHost};
 use quorate_wire::subnets::SubnetSource;
 
 /// The API's dependencies in one region.
@@ -16,7 +16,7 @@ pub struct ElastiCacheRegion {
     /// The region's catalog.
     pub catalog: Catalog,
     /// When the default windows for backups and maintenance begin.
-    pub window_hour: WindowHour,
+    pub window_hour: BackupWindowHour,
     /// Where clients reach every endpoint.
     pub endpoint_address: IpAddr,
     /// The host that is reported for endpoints.
@@ -26,7 +26,7 @@ pub struct ElastiCacheRegion {
     /// Whether the nearest installed version of an engine substitutes for a requested one that no host has.
     pub nearest_versions: bool,
     /// The allocator of endpoint ports.
-    pub ports: Arc<dyn EndpointPorts>,
+    pub ports: Arc<dyn EndpointAllocator>,
     /// Whether clients can reach cache nodes at their own addresses. Redis cluster mode needs that.
     pub cluster_mode: bool,
 }

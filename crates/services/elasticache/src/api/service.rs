@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use quorate_base::RegionName;
-use quorate_wire::access::{Depth, Need};
+use quorate_wire::access::{ContextDepth, RequiredPermission};
 use quorate_wire::query_service::{QueryApi, QueryCall, QueryService};
-use quorate_wire::service::Service;
+use quorate_wire::service::AwsService;
 
 use crate::api::dispatch::dispatch;
 use crate::api::model::member as m;
 use crate::api::region::ElastiCacheRegion;
-use crate::api::{Context, ElastiCacheError, Reply, permissions};
+use crate::api::{ElastiCacheError, Reply, RequestContext, permissions};
 
 /// Engines, families, windows, and the names that ElastiCache stores in lower case. `UserName` is a login, and keeps its case.
 #[rustfmt::skip]
@@ -27,7 +27,7 @@ const CASELESS: &[&str] = &[
 /// ElastiCache, in all regions that a gateway serves.
 #[must_use]
 #[inline(never)]
-pub fn elasticache_service(regions: Vec<ElastiCacheRegion>) -> Arc<dyn Service> {
+pub fn elasticache_service(regions: Vec<ElastiCacheRegion>) -> Arc<dyn AwsService> {
     Arc::new(QueryService::<ElastiCacheApi>::new(regions))
 }
 
@@ -52,8 +52,8 @@ impl QueryApi for ElastiCacheApi {
 
     async fn needs(
         request: QueryCall<'_, ElastiCacheRegion>,
-        depth: Depth,
-    ) -> Result<Vec<Need>, ElastiCacheError> {
+        depth: ContextDepth,
+    ) -> Result<Vec<RequiredPermission>, ElastiCacheError> {
         permissions::needs(&context(request), depth).await
     }
 
@@ -62,8 +62,8 @@ impl QueryApi for ElastiCacheApi {
     }
 }
 
-fn context(request: QueryCall<'_, ElastiCacheRegion>) -> Context<'_> {
-    Context {
+fn context(request: QueryCall<'_, ElastiCacheRegion>) -> RequestContext<'_> {
+    RequestContext {
         region: request.region,
         account: request.account,
         called: request.host,

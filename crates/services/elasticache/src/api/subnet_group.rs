@@ -1,14 +1,16 @@
 //! Cache subnet groups. A region here has one network, in which each subnet stands for one zone.
 
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_wire::page::PageRequest;
 use quorate_wire::query::QueryError;
-use quorate_wire::subnets::{OWN_VPC, Placed, one_in_each, spread};
+use quorate_wire::subnets::{OWN_VPC, SubnetPlacement, one_in_each, spread};
 use quorate_wire::tags::read_tags;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::api::cache::Caches;
-use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, check, invalid};
+use crate::api::cache::CacheInventory;
+use crate::api::{
+    ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, invalid, validation,
+};
 use crate::model::SubnetGroup;
 
 /// The group that caches are in when none is asked for. Not stored.
@@ -17,14 +19,14 @@ pub(crate) const DEFAULT_GROUP: &str = "default";
 const SUBNETS_MAX: usize = 20;
 
 /// `CreateCacheSubnetGroup`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let name = check::name(
+    let name = validation::name(
         "CacheSubnetGroupName",
         params.required("CacheSubnetGroupName")?,
     )?;
     let description = params.required("CacheSubnetGroupDescription")?.to_owned();
-    let Placed { subnets, vpc } = subnets(context)
+    let SubnetPlacement { subnets, vpc } = subnets(context)
         .await?
         .ok_or_else(|| QueryError::Missing(String::from("SubnetIds")))?;
     let group = SubnetGroup {
@@ -34,16 +36,21 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         tags: read_tags(params)?,
     };
     if name == DEFAULT_GROUP {
-        return Err(ElastiCacheError::AlreadyExists(Kind::SubnetGroup, name));
+        return Err(ElastiCacheError::AlreadyExists(
+            ErrorResourceKind::SubnetGroup,
+            name,
+        ));
     }
-    context.insert(&name, &group, Kind::SubnetGroup).await?;
+    context
+        .insert(&name, &group, ErrorResourceKind::SubnetGroup)
+        .await?;
     Ok(vec![to_element(context, &name, &group)])
 }
 
 /// `DescribeCacheSubnetGroups`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
-    let stored: Vec<Stored<SubnetGroup>> = context.list().await?;
+    let stored: Vec<StoredRecord<SubnetGroup>> = context.list().await?;
     let stored = stored.into_iter().map(|stored| (stored.id, stored.record));
     let mut groups: Vec<(String, SubnetGroup)> = stored.collect();
     groups.push((DEFAULT_GROUP.to_owned(), default_of(context)));
@@ -51,7 +58,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         groups.retain(|(id, _)| id.eq_ignore_ascii_case(name));
         if groups.is_empty() {
             return Err(ElastiCacheError::NotFound(
-                Kind::SubnetGroup,
+                ErrorResourceKind::SubnetGroup,
                 name.to_owned(),
             ));
         }
@@ -63,7 +70,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 }
 
 /// `ModifyCacheSubnetGroup`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = params.required("CacheSubnetGroupName")?;
     let placed = subnets(context).await?;
@@ -85,11 +92,11 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 }
 
 /// `DeleteCacheSubnetGroup`.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required("CacheSubnetGroupName")?;
     retry(|| async {
         let stored = stored(context, name).await?;
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         if let Some(user) = caches.find(|cache| cache.settings.subnet_group == stored.id) {
             return Err(ElastiCacheError::SubnetGroupInUse(format!(
                 "Cache subnet group {} is currently in use by cache {}.",
@@ -105,9 +112,9 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 
 /// Looks up a subnet group. The default group has no stored record.
 pub(crate) async fn find(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
-) -> Result<(String, Option<Stored<SubnetGroup>>)> {
+) -> Result<(String, Option<StoredRecord<SubnetGroup>>)> {
     let id = name.to_ascii_lowercase();
     if id == DEFAULT_GROUP {
         return Ok((id, None));
@@ -116,7 +123,7 @@ pub(crate) async fn find(
     Ok((id, Some(stored)))
 }
 
-fn default_of(context: &Context<'_>) -> SubnetGroup {
+fn default_of(context: &RequestContext<'_>) -> SubnetGroup {
     SubnetGroup {
         description: String::from("default"),
         subnets: one_in_each(&context.region.zones),
@@ -126,7 +133,7 @@ fn default_of(context: &Context<'_>) -> SubnetGroup {
 }
 
 /// The VPC of a subnet group, which may have been deleted.
-pub(crate) fn vpc_of(context: &Context<'_>, name: &str) -> String {
+pub(crate) fn vpc_of(context: &RequestContext<'_>, name: &str) -> String {
     let group = context.catalog().view().read::<SubnetGroup>(name);
     let group =
         group.inspect_err(|error| tracing::warn!(name, %error, "a subnet group cannot be read"));
@@ -137,18 +144,18 @@ pub(crate) fn vpc_of(context: &Context<'_>, name: &str) -> String {
         .unwrap_or_else(|| OWN_VPC.to_owned())
 }
 
-async fn stored(context: &Context<'_>, name: &str) -> Result<Stored<SubnetGroup>> {
+async fn stored(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord<SubnetGroup>> {
     let id = name.to_ascii_lowercase();
     if id == DEFAULT_GROUP {
         return Err(ElastiCacheError::SubnetGroupInUse(String::from(
             "The default cache subnet group cannot be modified or deleted.",
         )));
     }
-    context.find(Kind::SubnetGroup, name).await
+    context.find(ErrorResourceKind::SubnetGroup, name).await
 }
 
 /// The subnets of the request, with their zones.
-async fn subnets(context: &Context<'_>) -> Result<Option<Placed>> {
+async fn subnets(context: &RequestContext<'_>) -> Result<Option<SubnetPlacement>> {
     let Some(given) = context.params.texts("SubnetIds", "SubnetIdentifier") else {
         return Ok(None);
     };
@@ -168,16 +175,16 @@ async fn subnets(context: &Context<'_>) -> Result<Option<Placed>> {
     placed.map(Some).map_err(ElastiCacheError::InvalidSubnet)
 }
 
-fn to_element(context: &Context<'_>, name: &str, group: &SubnetGroup) -> Element {
-    let types = || Element::texts("SupportedNetworkTypes", "member", ["ipv4"]);
-    Element::new("CacheSubnetGroup")
+fn to_element(context: &RequestContext<'_>, name: &str, group: &SubnetGroup) -> XmlElement {
+    let types = || XmlElement::texts("SupportedNetworkTypes", "member", ["ipv4"]);
+    XmlElement::new("CacheSubnetGroup")
         .field("CacheSubnetGroupName", name)
         .field("CacheSubnetGroupDescription", &group.description)
         .field("VpcId", group.vpc.as_deref().unwrap_or(OWN_VPC))
-        .with(Element::list("Subnets", &group.subnets, |(id, zone)| {
-            Element::new("Subnet")
+        .with(XmlElement::list("Subnets", &group.subnets, |(id, zone)| {
+            XmlElement::new("Subnet")
                 .field("SubnetIdentifier", id)
-                .with(Element::new("SubnetAvailabilityZone").field("Name", zone))
+                .with(XmlElement::new("SubnetAvailabilityZone").field("Name", zone))
                 .with(types())
         }))
         .field("ARN", context.arn("subnetgroup", name))

@@ -1,26 +1,26 @@
 //! Tags of every kind of resource.
 
 use quorate_base::Arn;
-use quorate_control::{Record, Stored, Txn, retry};
-use quorate_wire::query::Params;
+use quorate_control::{Record, StoredRecord, Txn, retry};
+use quorate_wire::query::QueryParams;
 use quorate_wire::tags::{check_tag_count, put_tags, read_tags, tag_list};
 
-use crate::api::cache::Caches;
-use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, snapshot};
+use crate::api::cache::CacheInventory;
+use crate::api::{ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, snapshot};
 use crate::model::{Cache, ParameterGroup, Snapshot, SubnetGroup, Tag, User, UserGroup};
 
 /// `AddTagsToResource`.
-pub(crate) async fn add(context: &Context<'_>) -> Reply {
+pub(crate) async fn add(context: &RequestContext<'_>) -> Reply {
     let added = read_tags(&context.params)?;
     let edit = |tags: &mut Vec<Tag>| {
         put_tags(tags, &added);
         Ok(())
     };
-    visit(context, Some(&edit)).await
+    read_or_edit(context, Some(&edit)).await
 }
 
 /// `RemoveTagsFromResource`.
-pub(crate) async fn remove(context: &Context<'_>) -> Reply {
+pub(crate) async fn remove(context: &RequestContext<'_>) -> Reply {
     let keys = quorate_wire::tags::read_tag_keys(&context.params)?;
     let edit = |tags: &mut Vec<Tag>| {
         for &key in &keys {
@@ -32,12 +32,12 @@ pub(crate) async fn remove(context: &Context<'_>) -> Reply {
         }
         Ok(())
     };
-    visit(context, Some(&edit)).await
+    read_or_edit(context, Some(&edit)).await
 }
 
 /// `ListTagsForResource`.
-pub(crate) async fn list(context: &Context<'_>) -> Reply {
-    visit(context, None).await
+pub(crate) async fn list(context: &RequestContext<'_>) -> Reply {
+    read_or_edit(context, None).await
 }
 
 /// The given tags, plus those tags of `from` whose keys are not among them.
@@ -51,15 +51,15 @@ pub(crate) fn inherited(given: &[Tag], from: Vec<Tag>) -> Result<Vec<Tag>> {
 
 /// The tags of a new cache: those of the request, and of the snapshot that it begins with.
 pub(crate) fn of_restored(
-    params: &Params<'_>,
-    snapshot: Option<&Stored<Snapshot>>,
+    params: &QueryParams<'_>,
+    snapshot: Option<&StoredRecord<Snapshot>>,
 ) -> Result<Vec<Tag>> {
     let from = snapshot.map(|snapshot| snapshot.record.tags.clone());
     inherited(&read_tags(params)?, from.unwrap_or_default())
 }
 
 /// The kind of resource that the request's ARN names, with the id of its record.
-async fn resource(context: &Context<'_>) -> Result<(Kind, String)> {
+async fn resource(context: &RequestContext<'_>) -> Result<(ErrorResourceKind, String)> {
     let name = context.params.required("ResourceName")?;
     let invalid = || ElastiCacheError::InvalidArn(name.to_owned());
     let arn: Arn = name.parse().map_err(|_| invalid())?;
@@ -70,54 +70,63 @@ async fn resource(context: &Context<'_>) -> Result<(Kind, String)> {
     let id = id.to_ascii_lowercase();
     let kind = match kind {
         _ if !ours => return Err(invalid()),
-        "replicationgroup" => Kind::ReplicationGroup,
-        "cluster" => Kind::CacheCluster,
-        "parametergroup" => Kind::ParameterGroup,
-        "subnetgroup" => Kind::SubnetGroup,
-        "snapshot" => Kind::Snapshot,
-        "serverlesscache" => Kind::ServerlessCache,
-        "serverlesscachesnapshot" => Kind::ServerlessSnapshot,
-        "user" => Kind::User,
-        "usergroup" => Kind::UserGroup,
+        "replicationgroup" => ErrorResourceKind::ReplicationGroup,
+        "cluster" => ErrorResourceKind::CacheCluster,
+        "parametergroup" => ErrorResourceKind::ParameterGroup,
+        "subnetgroup" => ErrorResourceKind::SubnetGroup,
+        "snapshot" => ErrorResourceKind::Snapshot,
+        "serverlesscache" => ErrorResourceKind::ServerlessCache,
+        "serverlesscachesnapshot" => ErrorResourceKind::ServerlessSnapshot,
+        "user" => ErrorResourceKind::User,
+        "usergroup" => ErrorResourceKind::UserGroup,
         _ => return Err(invalid()),
     };
     Ok((kind, id))
 }
 
 /// A change of tags; none for a request that only reads them.
-type Edit<'e> = Option<&'e (dyn Fn(&mut Vec<Tag>) -> Result<()> + Sync)>;
+type TagEdit<'e> = Option<&'e (dyn Fn(&mut Vec<Tag>) -> Result<()> + Sync)>;
 
 /// Applies `edit`, if there is one, to the tags of the resource that the request names. Returns the resulting tags as the response.
-async fn visit(context: &Context<'_>, edit: Edit<'_>) -> Reply {
+async fn read_or_edit(context: &RequestContext<'_>, edit: TagEdit<'_>) -> Reply {
     let (kind, id) = resource(context).await?;
     let is_default = id == "default" || id.starts_with("default.");
     let at = (context, kind, id.as_str(), edit);
     match kind {
-        Kind::ParameterGroup | Kind::SubnetGroup | Kind::User if is_default && edit.is_none() => {
+        ErrorResourceKind::ParameterGroup
+        | ErrorResourceKind::SubnetGroup
+        | ErrorResourceKind::User
+            if is_default && edit.is_none() =>
+        {
             Ok(vec![tag_list(&[])])
         }
-        Kind::ReplicationGroup | Kind::CacheCluster | Kind::ServerlessCache => {
-            of_cache(context, kind, &id, edit).await
-        }
-        Kind::ParameterGroup => of::<ParameterGroup>(at, |it| &mut it.tags).await,
-        Kind::SubnetGroup => of::<SubnetGroup>(at, |it| &mut it.tags).await,
-        Kind::Snapshot | Kind::ServerlessSnapshot => {
+        ErrorResourceKind::ReplicationGroup
+        | ErrorResourceKind::CacheCluster
+        | ErrorResourceKind::ServerlessCache => of_cache(context, kind, &id, edit).await,
+        ErrorResourceKind::ParameterGroup => of::<ParameterGroup>(at, |it| &mut it.tags).await,
+        ErrorResourceKind::SubnetGroup => of::<SubnetGroup>(at, |it| &mut it.tags).await,
+        ErrorResourceKind::Snapshot | ErrorResourceKind::ServerlessSnapshot => {
             snapshot::find(context, kind, &id).await?;
             of::<Snapshot>(at, |it| &mut it.tags).await
         }
-        Kind::User => of::<User>(at, |it| &mut it.tags).await,
-        Kind::UserGroup => of::<UserGroup>(at, |it| &mut it.tags).await,
+        ErrorResourceKind::User => of::<User>(at, |it| &mut it.tags).await,
+        ErrorResourceKind::UserGroup => of::<UserGroup>(at, |it| &mut it.tags).await,
     }
 }
 
 /// Reads or edits the tags of a cache or a member. A member has its group's tags until it is given its own. As at AWS, a change
 /// of the group's reaches all members.
-async fn of_cache(context: &Context<'_>, kind: Kind, id: &str, edit: Edit<'_>) -> Reply {
+async fn of_cache(
+    context: &RequestContext<'_>,
+    kind: ErrorResourceKind,
+    id: &str,
+    edit: TagEdit<'_>,
+) -> Reply {
     retry(|| async {
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         let (stored, member) = match kind {
-            Kind::ReplicationGroup => (caches.group(id)?, None),
-            Kind::ServerlessCache => (caches.serverless(id)?, None),
+            ErrorResourceKind::ReplicationGroup => (caches.group(id)?, None),
+            ErrorResourceKind::ServerlessCache => (caches.serverless(id)?, None),
             _ => caches
                 .cluster(id)
                 .map(|found| (found.stored, found.member))?,
@@ -148,7 +157,7 @@ async fn of_cache(context: &Context<'_>, kind: Kind, id: &str, edit: Edit<'_>) -
 }
 
 /// Applies a tag change of a replication group to the members that have their own tags.
-fn pass_on(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
+fn pass_on(context: &RequestContext<'_>, cache: &mut Cache) -> Result<()> {
     let added = read_tags(&context.params)?;
     let removed = context.params.list("TagKeys", "member");
     let members = cache
@@ -165,7 +174,7 @@ fn pass_on(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
 }
 
 async fn of<R: Record>(
-    (context, kind, id, edit): (&Context<'_>, Kind, &str, Edit<'_>),
+    (context, kind, id, edit): (&RequestContext<'_>, ErrorResourceKind, &str, TagEdit<'_>),
     field: fn(&mut R) -> &mut Vec<Tag>,
 ) -> Reply {
     retry(|| async {

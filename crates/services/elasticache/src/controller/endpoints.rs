@@ -1,14 +1,17 @@
 //! Reconciles a cache's endpoint records with its members.
 
-use quorate_control::{Plan, Stored, Txn};
+use quorate_control::{PlannedChange, StoredRecord, Txn};
 
+use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::is_endpoint_of;
-use crate::controller::world::World;
 use crate::decide::endpoints::{decide_endpoints, name_nodes};
 use crate::model::Cache;
 
 /// Writes the endpoint records that are not as they should be, and removes those of members that are gone.
-pub(crate) fn plan_endpoints(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
+pub(crate) fn plan_endpoints(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
+) -> Option<PlannedChange> {
     let cache = &stored.record;
     // Wait until a newly elected catalog leader has heard from all of the cache's hosts. Otherwise the election would change
     // endpoints and disconnect clients.
@@ -34,7 +37,13 @@ pub(crate) fn plan_endpoints(world: &World, stored: &Stored<Cache>) -> Option<Pl
         .map(|(id, endpoint)| ((*id).clone(), endpoint.record.clone()))
         .collect();
     let gateway = world.config.endpoint_address;
-    let mut wanted = decide_endpoints(&stored.id, cache, &world.sights(cache), &present, gateway);
+    let mut wanted = decide_endpoints(
+        &stored.id,
+        cache,
+        &world.observed_states(cache),
+        &present,
+        gateway,
+    );
     if let Some(region) = &world.config.delegated_region {
         name_nodes(&mut wanted, region, gateway);
     }
@@ -57,7 +66,7 @@ pub(crate) fn plan_endpoints(world: &World, stored: &Stored<Cache>) -> Option<Pl
             changed.push(id);
         }
     }
-    (!changed.is_empty()).then(|| Plan {
+    (!changed.is_empty()).then(|| PlannedChange {
         what: format!("endpoints {}", changed.join(", ")),
         txn,
     })

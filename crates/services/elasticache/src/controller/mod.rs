@@ -3,20 +3,20 @@
 //! Places members, carries changes out step by step, keeps endpoints and statuses. Sentinel or the cluster elects a shard's
 //! primary. The controller chooses it where a cluster has too few primaries for a vote, or no Sentinel knows a replica.
 
-mod cluster;
+mod cluster_mode;
 mod config;
 mod endpoints;
+mod failover;
+mod inputs;
 mod modify;
+mod node_replacement;
 mod plan;
-mod replace;
-mod run;
+mod reconcile;
+mod snapshot_maintenance;
 mod snapshots;
-mod succession;
 #[cfg(test)]
 mod tests;
-mod upkeep;
-mod world;
 
 pub use config::ControllerConfig;
-pub use run::CacheController;
-pub use upkeep::run_snapshot_upkeep;
+pub use reconcile::CacheController;
+pub use snapshot_maintenance::run_snapshot_upkeep;

@@ -1,46 +1,50 @@
 //! Plans the operations and modifications that users requested for a cache, one step at a time.
 
 use quorate_base::is_within_window;
-use quorate_control::{Plan, Stored};
+use quorate_control::{PlannedChange, StoredRecord};
 
+use crate::controller::failover::plan_test_failover;
+use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::{change, shard_name};
 use crate::controller::snapshots::plan_snapshot;
-use crate::controller::succession::plan_test_failover;
-use crate::controller::world::World;
-use crate::decide::endpoints::ObservedState;
-use crate::decide::fit::memory_limit;
+use crate::decide::endpoints::ObservedMemberState;
+use crate::decide::failover::is_primary_gone;
+use crate::decide::memory_fit::memory_limit;
 use crate::decide::status::unsettled;
-use crate::decide::successor::is_primary_gone;
 use crate::model::{
-    Cache, CacheKind, EngineState, MemberNumber, MemberState, Order, PendingChanges, ShardNumber,
-    Status, Transit,
+    Cache, CacheKind, CacheOperation, CacheStatus, EngineState, MemberNumber, MemberState,
+    PendingChanges, ShardNumber, TransitEncryption,
 };
 
 /// Plans a cache's oldest queued operation, once the previous one is done and the cache's nodes are healthy. In cluster mode, the
 /// nodes handle `TestFailover` themselves.
-pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
+pub(crate) fn plan_order(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
+) -> Option<PlannedChange> {
     let mut record = stored.record.clone();
     let order = record.orders.first()?.clone();
-    if let Order::Snapshot { name, member } = &order {
+    if let CacheOperation::Snapshot { name, member } = &order {
         return plan_snapshot(world, stored, name, *member);
     }
     let named: &[MemberNumber] = match &order {
-        Order::Reboot(_, members) | Order::Remove(_, members) => members,
+        CacheOperation::Reboot(_, members) | CacheOperation::Remove(_, members) => members,
         _ => &[],
     };
     // Without automatic failover, only a user's request for a new primary replaces a lost one. That request must not wait for
     // healthy replicas, since they cannot be healthy without a primary.
     let succeeds = !record.settings.automatic_failover
-        && matches!(&order, Order::MakePrimary(number, _) if is_headless(world, &record, *number));
+        && matches!(&order, CacheOperation::MakePrimary(number, _) if is_headless(world, &record, *number));
     // Several replicas may not start, and the user may remove them one by one.
-    let repairs =
-        record.is_stuck() && matches!(order, Order::Remove(..)) && has_primaries(world, &record);
-    if !succeeds && !repairs && !is_well(world, &record, named) {
+    let repairs = record.is_stuck()
+        && matches!(order, CacheOperation::Remove(..))
+        && has_primaries(world, &record);
+    if !succeeds && !repairs && !is_healthy(world, &record, named) {
         return None;
     }
     let mut news = None;
     let what = match &order {
-        Order::Reboot(number, members) => {
+        CacheOperation::Reboot(number, members) => {
             let shard = record.topology.shards.get_mut(number)?;
             for member in members {
                 if let Some(member) = shard.members.get_mut(member) {
@@ -49,13 +53,13 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
             }
             format!("{}: members restart", shard_name(*number))
         }
-        Order::Remove(number, members) => {
+        CacheOperation::Remove(number, members) => {
             let shard = record.topology.shards.get_mut(number)?;
             let (stays, going): (Vec<_>, Vec<_>) = members
                 .iter()
                 .copied()
                 .partition(|it| Some(*it) == shard.primary);
-            shard.dismiss(going, world.now);
+            shard.mark_leaving(going, world.now);
             if let Some(primary) = stays.first() {
                 let replicas = shard.replicas();
                 let left = replicas.filter(|it| it.1.state != MemberState::Leaving);
@@ -67,19 +71,21 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
             }
             format!("{}: members leave", shard_name(*number))
         }
-        Order::MakePrimary(number, to) => {
+        CacheOperation::MakePrimary(number, to) => {
             let shard = record.topology.shards.get_mut(number)?;
-            shard.ask_to_lead(*to, false, world.now);
+            shard.request_switchover(*to, false, world.now);
             format!("{}: {:03} becomes primary", shard_name(*number), to.0)
         }
-        Order::TestFailover(number) if !record.settings.cluster_mode => {
+        CacheOperation::TestFailover(number) if !record.settings.cluster_mode => {
             return plan_test_failover(world, stored, *number);
         }
         // These queued operations are executed elsewhere. A shard is removed only after its nodes have migrated its slots away.
-        Order::TestFailover(_) | Order::Snapshot { .. } | Order::RemoveShards(_) => return None,
+        CacheOperation::TestFailover(_)
+        | CacheOperation::Snapshot { .. }
+        | CacheOperation::RemoveShards(_) => return None,
     };
     record.orders.remove(0);
-    if record.kind == CacheKind::Memcached && matches!(order, Order::Remove(..)) {
+    if record.kind == CacheKind::Memcached && matches!(order, CacheOperation::Remove(..)) {
         record.configuration_version += 1;
     }
     Some(change(
@@ -92,14 +98,17 @@ pub(crate) fn plan_order(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
 }
 
 /// Applies a cache's pending changes, at once or in its maintenance window.
-pub(crate) fn plan_modification(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
+pub(crate) fn plan_modification(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
+) -> Option<PlannedChange> {
     let cache = &stored.record;
     if cache.pending.is_empty() {
         return None;
     }
     let due =
         cache.pending.apply_now || is_within_window(&cache.settings.maintenance_window, world.now);
-    if !due || cache.status == Status::Creating {
+    if !due || cache.status == CacheStatus::Creating {
         return None;
     }
     let mut record = cache.clone();
@@ -116,7 +125,7 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Cache>) -> Option
     }
     let pending = std::mem::take(&mut record.pending);
     apply(&mut record, pending, world);
-    record.status = Status::Modifying;
+    record.status = CacheStatus::Modifying;
     Some(change(
         world,
         stored,
@@ -127,7 +136,7 @@ pub(crate) fn plan_modification(world: &World, stored: &Stored<Cache>) -> Option
 }
 
 /// Whether each shard's keys fit this node type. None until each primary has measured them since it was asked for.
-fn fits(world: &World, cache: &Cache, node_type: &str) -> Option<bool> {
+fn fits(world: &ControllerInputs, cache: &Cache, node_type: &str) -> Option<bool> {
     let group = world
         .groups
         .iter()
@@ -152,28 +161,28 @@ fn fits(world: &World, cache: &Cache, node_type: &str) -> Option<bool> {
 }
 
 /// Whether no switchover is in progress, and every member on a live node, except those `named`, is in its desired state.
-fn is_well(world: &World, cache: &Cache, named: &[MemberNumber]) -> bool {
+fn is_healthy(world: &ControllerInputs, cache: &Cache, named: &[MemberNumber]) -> bool {
     let mut shards = cache.topology.shards.values();
-    let unwell = unsettled(cache, &world.sights(cache));
+    let unwell = unsettled(cache, &world.observed_states(cache));
     shards.all(|shard| shard.coordinated.is_none())
         && unwell.iter().all(|(_, number)| named.contains(number))
 }
 
 /// Whether each shard's primary leads, and none is handing over.
-fn has_primaries(world: &World, cache: &Cache) -> bool {
-    let sights = world.sights(cache);
+fn has_primaries(world: &ControllerInputs, cache: &Cache) -> bool {
+    let sights = world.observed_states(cache);
     cache.topology.shards.iter().all(|(number, shard)| {
         let sight = shard.primary.and_then(|it| sights.get(&(*number, it)));
-        shard.coordinated.is_none() && sight == Some(&ObservedState::Leads)
+        shard.coordinated.is_none() && sight == Some(&ObservedMemberState::Leads)
     })
 }
 
-fn is_headless(world: &World, cache: &Cache, number: ShardNumber) -> bool {
+fn is_headless(world: &ControllerInputs, cache: &Cache, number: ShardNumber) -> bool {
     let shard = cache.topology.shards.get(&number);
     shard.is_some_and(|shard| is_primary_gone(shard, &world.reports(cache, number)))
 }
 
-fn apply(record: &mut Cache, pending: PendingChanges, world: &World) {
+fn apply(record: &mut Cache, pending: PendingChanges, world: &ControllerInputs) {
     let mut restarts = false;
     if let Some(node_type) = pending.node_type {
         // Redis changes its memory limit while it runs; Memcached needs a restart.
@@ -189,7 +198,7 @@ fn apply(record: &mut Cache, pending: PendingChanges, world: &World) {
     if let Some(transit) = pending.transit {
         record.settings.set_transit(transit);
         // Requiring TLS needs a restart, which is the only way to close all plaintext links between the cache's nodes.
-        restarts |= transit == Transit::Required;
+        restarts |= transit == TransitEncryption::Required;
     }
     if let Some(durability) = pending.durability {
         let before = record.settings.durable();
@@ -207,7 +216,7 @@ fn apply(record: &mut Cache, pending: PendingChanges, world: &World) {
             let last = nodes.add.keys().map(|number| number.0).max();
             shard.last_member = shard.last_member.max(last.unwrap_or(0));
             shard.members.extend(nodes.add.clone());
-            shard.dismiss(nodes.remove.clone(), world.now);
+            shard.mark_leaving(nodes.remove.clone(), world.now);
         }
         record.configuration_version += 1;
     }
@@ -217,13 +226,13 @@ fn apply(record: &mut Cache, pending: PendingChanges, world: &World) {
 fn restart_all(record: &mut Cache) {
     for (number, shard) in &record.topology.shards {
         let replicas: Vec<MemberNumber> = shard.replicas().map(|(number, _)| number).collect();
-        let restart = |member| Order::Reboot(*number, vec![member]);
+        let restart = |member| CacheOperation::Reboot(*number, vec![member]);
         record.orders.extend(replicas.iter().copied().map(restart));
         if let Some(primary) = shard.primary {
             let next = replicas
                 .first()
                 .filter(|_| record.settings.automatic_failover);
-            let hand_over = next.map(|next| Order::MakePrimary(*number, *next));
+            let hand_over = next.map(|next| CacheOperation::MakePrimary(*number, *next));
             record.orders.extend(hand_over);
             record.orders.push(restart(primary));
         }

@@ -1,25 +1,28 @@
 //! The cache controller's choice of the next catalog change for one cache.
 
 use quorate_base::ZoneName;
-use quorate_control::{Endpoint, Plan, Stored, Txn};
-use quorate_kms::Lock;
+use quorate_control::{Endpoint, PlannedChange, StoredRecord, Txn};
+use quorate_kms::UnusableKeyRecord;
 
-use crate::controller::cluster::{plan_cluster, plan_takeover};
+use crate::controller::cluster_mode::{plan_cluster, plan_takeover};
 use crate::controller::endpoints::plan_endpoints;
+use crate::controller::failover::plan_failover;
+use crate::controller::inputs::ControllerInputs;
 use crate::controller::modify::{plan_modification, plan_order};
-use crate::controller::replace::{plan_departure, plan_replacement};
+use crate::controller::node_replacement::{plan_departure, plan_replacement};
 use crate::controller::snapshots::{plan_daily, plan_restored, plan_snapshot};
-use crate::controller::succession::plan_succession;
-use crate::controller::world::World;
 use crate::decide::placement::decide_placement;
 use crate::decide::status::decide_status;
 use crate::events::add_event;
-use crate::model::{Cache, Desired, MemberNumber, Shard, ShardNumber};
+use crate::model::{Cache, DesiredState, MemberNumber, Shard, ShardNumber};
 /// Plans the highest-priority catalog change that a cache needs; none if it needs no change.
-pub(crate) fn plan_cache(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
-    if let Desired::Deleted { final_snapshot } = &stored.record.desired {
+pub(crate) fn plan_cache(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
+) -> Option<PlannedChange> {
+    if let DesiredState::Deleted { final_snapshot } = &stored.record.desired {
         return match final_snapshot {
-            Some(name) => plan_succession(world, stored)
+            Some(name) => plan_failover(world, stored)
                 .or_else(|| plan_takeover(world, stored))
                 .or_else(|| plan_snapshot(world, stored, name, None)),
             None => plan_removal(world, stored),
@@ -28,7 +31,7 @@ pub(crate) fn plan_cache(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
     plan_place(world, stored)
         .or_else(|| plan_replacement(world, stored))
         .or_else(|| plan_departure(world, stored))
-        .or_else(|| plan_succession(world, stored))
+        .or_else(|| plan_failover(world, stored))
         .or_else(|| plan_cluster(world, stored))
         .or_else(|| plan_order(world, stored))
         .or_else(|| plan_modification(world, stored))
@@ -40,10 +43,10 @@ pub(crate) fn plan_cache(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
 
 /// Emits an event when the cache's KMS key becomes unusable, or usable again.
 pub(crate) fn plan_key_lock(
-    world: &World,
-    stored: &Stored<Cache>,
-    lock: Option<Lock>,
-) -> Option<Plan> {
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
+    lock: Option<UnusableKeyRecord>,
+) -> Option<PlannedChange> {
     let message = match (&lock, stored.record.is_key_locked) {
         (Some(lock), false) => {
             format!("The cache can be neither changed nor backed up without its KMS key: {lock}")
@@ -60,15 +63,15 @@ pub(crate) fn plan_key_lock(
 
 /// Builds a plan that replaces a cache's catalog record, and emits these events about the cache. `what` describes the change.
 pub(crate) fn change(
-    world: &World,
-    stored: &Stored<Cache>,
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
     record: &Cache,
     events: &[&str],
     what: &str,
-) -> Plan {
+) -> PlannedChange {
     let txn = Txn::new().replace(stored, record);
     let event = |txn, message: &&str| add_event(txn, world.now, &stored.id, record, message);
-    Plan {
+    PlannedChange {
         txn: events.iter().fold(txn, event),
         what: format!("{}: {what}", stored.id),
     }
@@ -81,7 +84,7 @@ pub(crate) fn zones_beside(shard: &Shard, but: MemberNumber) -> Vec<ZoneName> {
 }
 
 /// Places each of a cache's members that has no host yet on a Quorate node.
-fn plan_place(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
+fn plan_place(world: &ControllerInputs, stored: &StoredRecord<Cache>) -> Option<PlannedChange> {
     let cache = &stored.record;
     let mut members = cache
         .topology
@@ -136,13 +139,13 @@ fn plan_place(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
     })
 }
 
-fn plan_status(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
+fn plan_status(world: &ControllerInputs, stored: &StoredRecord<Cache>) -> Option<PlannedChange> {
     if world.has_uncovered_slots(&stored.record) {
         return None;
     }
     let next = decide_status(
         &stored.record,
-        &world.sights(&stored.record),
+        &world.observed_states(&stored.record),
         &world.watched(&stored.id),
     )?;
     let mut record = stored.record.clone();
@@ -160,7 +163,7 @@ fn plan_status(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
 
 /// Removes a deleted cache's record once every member on a live node has removed its data. A node that returns later removes its
 /// orphaned folder itself.
-fn plan_removal(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
+fn plan_removal(world: &ControllerInputs, stored: &StoredRecord<Cache>) -> Option<PlannedChange> {
     let cache = &stored.record;
     let mut members = cache
         .topology
@@ -182,7 +185,7 @@ fn plan_removal(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
         .map(|endpoint| &endpoint.id)
         .filter(|id| is_endpoint_of(id, &stored.id));
     let txn = own.fold(txn, |txn, id| txn.discard::<Endpoint>(id));
-    Some(Plan {
+    Some(PlannedChange {
         txn: add_event(txn, world.now, &stored.id, cache, "Deleted"),
         what: format!("{}: removed", stored.id),
     })

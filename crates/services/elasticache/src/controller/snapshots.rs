@@ -2,28 +2,28 @@
 
 use std::collections::BTreeMap;
 
-use quorate_control::{Plan, Stored, Txn};
+use quorate_control::{PlannedChange, StoredRecord, Txn};
 
+use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::change;
-use crate::controller::world::World;
-use crate::decide::daily::{chosen_for_snapshots, decide_daily};
-use crate::decide::endpoints::ObservedState;
-use crate::decide::snapshot::{Taking, decide_taking};
+use crate::decide::automated_snapshots::{chosen_for_snapshots, decide_daily};
+use crate::decide::endpoints::ObservedMemberState;
+use crate::decide::snapshot::{SnapshotStep, decide_snapshot_step};
 use crate::events::add_event;
 use crate::model::{
-    Cache, CacheKind, Desired, EngineState, MemberNumber, MemberState, Order, ShardNumber,
-    Snapshot, SnapshotSource, SnapshotStatus, Status,
+    Cache, CacheKind, CacheOperation, CacheStatus, DesiredState, EngineState, MemberNumber,
+    MemberState, ShardNumber, Snapshot, SnapshotSource, SnapshotStatus,
 };
 
 /// Plans the next step of the snapshot that the cache's oldest queued operation, or its deletion, requires.
 pub(crate) fn plan_snapshot(
-    world: &World,
-    stored: &Stored<Cache>,
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
     name: &str,
     requested: Option<(ShardNumber, MemberNumber)>,
-) -> Option<Plan> {
+) -> Option<PlannedChange> {
     let found = world.snapshots.get(name);
-    let own = |s: &&Stored<Snapshot>| {
+    let own = |s: &&StoredRecord<Snapshot>| {
         s.record.resource_id == stored.record.resource_id
             && s.record.status == SnapshotStatus::Creating
     };
@@ -33,33 +33,33 @@ pub(crate) fn plan_snapshot(
         return Some(change(world, stored, &record, &[], "no snapshot is taken"));
     };
     let cache = &stored.record;
-    let mut sights = world.sights(cache);
+    let mut sights = world.observed_states(cache);
     // An agent takes no snapshot while its engine is down, and that may never start again.
     for ((shard, member), sight) in &mut sights {
         let report = world.reports(cache, *shard).remove(member);
         if report.is_some_and(|it| it.engine == EngineState::Down) {
-            *sight = ObservedState::Away;
+            *sight = ObservedMemberState::Away;
         }
     }
     let mut next = snapshot.record.clone();
-    match decide_taking(cache, &snapshot.record, requested, &sights, world.now) {
-        Taking::Wait => None,
-        Taking::Note(shard, taker) => {
+    match decide_snapshot_step(cache, &snapshot.record, requested, &sights, world.now) {
+        SnapshotStep::Wait => None,
+        SnapshotStep::Note(shard, taker) => {
             let what = format!("{}: snapshot {name}: {taker:?}", stored.id);
             next.takers.insert(shard, taker);
             let txn = Txn::new().require(stored).replace(snapshot, &next);
-            Some(Plan { txn, what })
+            Some(PlannedChange { txn, what })
         }
-        Taking::Complete => {
+        SnapshotStep::Complete => {
             next.status = SnapshotStatus::Available;
             next.shards.sort();
             let message = outcome(stored, name, "succeeded");
             Some(end(world, stored, snapshot, &next, &message))
         }
-        Taking::Fail(why) => {
+        SnapshotStep::Fail(why) => {
             next.status = SnapshotStatus::Failed;
             let mut message = format!("{}: {why}", outcome(stored, name, "failed"));
-            if cache.desired != Desired::Running {
+            if cache.desired != DesiredState::Running {
                 message.push_str(". The cache is not deleted");
             }
             Some(end(world, stored, snapshot, &next, &message))
@@ -68,7 +68,7 @@ pub(crate) fn plan_snapshot(
 }
 
 /// AWS's event message for a snapshot's outcome.
-fn outcome(stored: &Stored<Cache>, name: &str, outcome: &str) -> String {
+fn outcome(stored: &StoredRecord<Cache>, name: &str, outcome: &str) -> String {
     let what = match stored.record.kind {
         _ if stored.record.settings.is_serverless() => "serverless cache",
         CacheKind::ReplicationGroup => "replication group",
@@ -79,19 +79,19 @@ fn outcome(stored: &Stored<Cache>, name: &str, outcome: &str) -> String {
 }
 
 fn end(
-    world: &World,
-    stored: &Stored<Cache>,
-    snapshot: &Stored<Snapshot>,
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
+    snapshot: &StoredRecord<Snapshot>,
     next: &Snapshot,
     message: &str,
-) -> Plan {
+) -> PlannedChange {
     let next = Snapshot {
         takers: BTreeMap::new(),
         ..next.clone()
     };
     let record = ended(&stored.record, next.status == SnapshotStatus::Available);
     let txn = Txn::new().replace(stored, &record).replace(snapshot, &next);
-    Plan {
+    PlannedChange {
         txn: add_event(txn, world.now, &stored.id, &record, message),
         what: format!("{}: {message}", stored.id),
     }
@@ -102,24 +102,27 @@ fn end(
 fn ended(cache: &Cache, taken: bool) -> Cache {
     let mut cache = cache.clone();
     match (&cache.desired, taken) {
-        (Desired::Running, _) => {
+        (DesiredState::Running, _) => {
             cache.orders.remove(0);
         }
-        (Desired::Deleted { .. }, true) => {
-            cache.desired = Desired::Deleted {
+        (DesiredState::Deleted { .. }, true) => {
+            cache.desired = DesiredState::Deleted {
                 final_snapshot: None,
             };
         }
-        (Desired::Deleted { .. }, false) => {
-            cache.desired = Desired::Running;
-            cache.status = Status::Available;
+        (DesiredState::Deleted { .. }, false) => {
+            cache.desired = DesiredState::Running;
+            cache.status = CacheStatus::Available;
         }
     }
     cache
 }
 
 /// Queues the daily automated snapshot when it is due.
-pub(crate) fn plan_daily(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
+pub(crate) fn plan_daily(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
+) -> Option<PlannedChange> {
     let cache = &stored.record;
     let automated = world
         .snapshots
@@ -148,18 +151,21 @@ pub(crate) fn plan_daily(world: &World, stored: &Stored<Cache>) -> Option<Plan> 
         is_of_retired_copy: false,
     };
     let mut record = cache.clone();
-    record.status = Status::Snapshotting;
-    record.orders.push(Order::Snapshot {
+    record.status = CacheStatus::Snapshotting;
+    record.orders.push(CacheOperation::Snapshot {
         name: name.clone(),
         member: chosen_for_snapshots(&stored.id, cache),
     });
     let what = format!("{}: snapshot {name} is requested", stored.id);
     let txn = Txn::new().replace(stored, &record).insert(&name, &snapshot);
-    Some(Plan { txn, what })
+    Some(PlannedChange { txn, what })
 }
 
 /// Releases the snapshot that a cache was restored from, once all its initial members run.
-pub(crate) fn plan_restored(world: &World, stored: &Stored<Cache>) -> Option<Plan> {
+pub(crate) fn plan_restored(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Cache>,
+) -> Option<PlannedChange> {
     let cache = &stored.record;
     cache.restore_from.as_ref()?;
     let mut shards = cache.topology.shards.values();

@@ -1,39 +1,42 @@
 //! The controller's plans, carried out on a catalog in memory.
 
-mod agents;
+mod model_agents;
+mod random_walk;
 mod region;
 mod snapshots;
-mod walk;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
-use quorate_control::{Catalog, Endpoint, Roster, Session, Sessions, Stored, Txn};
+use quorate_control::{
+    Catalog, Endpoint, NodeRoster, NodeSession, NodeSessions, StoredRecord, Txn,
+};
 
-use self::region::{Region, node};
+use self::region::{TestRegion, node};
 use crate::controller::ControllerConfig;
+use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::plan_cache;
-use crate::controller::world::World;
 use crate::decide::fixture;
 use crate::model::{
-    Cache, CacheKind, Desired, Engine, EngineState, EngineVersion, Event, Host, Member,
-    MemberNumber, MemberReport, MemberState, Order, ReplicationLink, Sentinel, ShardNumber,
-    Snapshot, SnapshotStatus, Status, Taker, WATCH_KEY, WatchReport, Watched,
+    Cache, CacheEngine, CacheKind, CacheOperation, CacheStatus, DesiredState, EngineState,
+    EngineVersion, Event, HostEngineList, MemberNumber, MemberReport, MemberState, NodeSentinels,
+    ReplicationLink, SentinelCacheView, SentinelReport, ShardMember, ShardNumber,
+    ShardSnapshotAttempt, Snapshot, SnapshotStatus, WATCH_KEY,
 };
 
 const SHARD: ShardNumber = ShardNumber(1);
 const REPLACE_AFTER_MS: u64 = 60_000;
 
-fn members(cache: &Cache) -> &BTreeMap<MemberNumber, Member> {
+fn members(cache: &Cache) -> &BTreeMap<MemberNumber, ShardMember> {
     &cache.topology.shards[&SHARD].members
 }
 
 #[tokio::test]
 async fn a_new_group_is_placed_over_zones_and_available_once_it_runs() {
     let mut cache = fixture::cache(3);
-    cache.status = Status::Creating;
+    cache.status = CacheStatus::Creating;
     for member in cache
         .topology
         .shards
@@ -42,15 +45,15 @@ async fn a_new_group_is_placed_over_zones_and_available_once_it_runs() {
         .members
         .values_mut()
     {
-        *member = Member::requested(member.endpoint, None, UnixMillis(0));
+        *member = ShardMember::requested(member.endpoint, None, UnixMillis(0));
     }
-    let region = Region::new(&cache).await;
+    let region = TestRegion::new(&cache).await;
     region.settle().await;
     let placed = region.cache().await.record;
     let zones: std::collections::BTreeSet<_> =
-        members(&placed).values().map(Member::zone).collect();
+        members(&placed).values().map(ShardMember::zone).collect();
     assert_eq!(zones.len(), 3);
-    assert_eq!(placed.status, Status::Creating);
+    assert_eq!(placed.status, CacheStatus::Creating);
     region
         .change(|cache| {
             for (number, member) in &mut cache.topology.shards.get_mut(&SHARD).unwrap().members {
@@ -60,10 +63,11 @@ async fn a_new_group_is_placed_over_zones_and_available_once_it_runs() {
         })
         .await;
     region.settle().await;
-    assert_eq!(region.cache().await.record.status, Status::Available);
-    let primary: Stored<Endpoint> = region.catalog.read("elasticache:c").await.unwrap().unwrap();
+    assert_eq!(region.cache().await.record.status, CacheStatus::Available);
+    let primary: StoredRecord<Endpoint> =
+        region.catalog.read("elasticache:c").await.unwrap().unwrap();
     assert_eq!(primary.record.targets, [fixture::at(1)]);
-    let reader: Stored<Endpoint> = region
+    let reader: StoredRecord<Endpoint> = region
         .catalog
         .read("elasticache:c:reader")
         .await
@@ -76,7 +80,7 @@ async fn a_new_group_is_placed_over_zones_and_available_once_it_runs() {
 
 #[tokio::test]
 async fn a_replica_whose_node_stays_away_is_placed_anew_and_a_primary_is_waited_for() {
-    let mut region = Region::new(&fixture::cache(3)).await;
+    let mut region = TestRegion::new(&fixture::cache(3)).await;
     region.settle().await;
     let long_ago = Duration::from_millis(REPLACE_AFTER_MS);
     region.away.insert(node('a'), long_ago);
@@ -111,7 +115,7 @@ async fn a_replica_whose_node_stays_away_is_placed_anew_and_a_primary_is_waited_
 
 #[tokio::test]
 async fn an_upgrade_restarts_one_member_after_another_the_primary_last() {
-    let region = Region::new(&fixture::cache(3)).await;
+    let region = TestRegion::new(&fixture::cache(3)).await;
     region.settle().await;
     region
         .change(|cache| {
@@ -150,16 +154,16 @@ async fn an_upgrade_restarts_one_member_after_another_the_primary_last() {
             .await;
     }
     assert_eq!(order, ["2 restarts", "3 restarts", "2 leads", "1 restarts"]);
-    assert_eq!(region.cache().await.record.status, Status::Available);
+    assert_eq!(region.cache().await.record.status, CacheStatus::Available);
 }
 
 #[tokio::test]
 async fn an_order_waits_for_members_that_are_not_well_unless_it_names_them() {
-    let mut region = Region::new(&fixture::cache(3)).await;
+    let mut region = TestRegion::new(&fixture::cache(3)).await;
     region.settle().await;
     region.down.push(MemberNumber(2));
     region.settle().await;
-    let reboot = |number| Order::Reboot(SHARD, vec![MemberNumber(number)]);
+    let reboot = |number| CacheOperation::Reboot(SHARD, vec![MemberNumber(number)]);
     region.change(|cache| cache.orders.push(reboot(3))).await;
     region.settle().await;
     assert_eq!(region.cache().await.record.orders.len(), 1);
@@ -174,13 +178,13 @@ async fn an_order_waits_for_members_that_are_not_well_unless_it_names_them() {
 
 #[tokio::test]
 async fn fewer_replicas_keep_the_primary_and_memcached_nodes_come_and_go() {
-    let region = Region::new(&fixture::cache(3)).await;
+    let region = TestRegion::new(&fixture::cache(3)).await;
     region.settle().await;
     region
         .change(|cache| {
-            cache.status = Status::Modifying;
+            cache.status = CacheStatus::Modifying;
             let members = vec![MemberNumber(1), MemberNumber(3)];
-            cache.orders.push(Order::Remove(SHARD, members));
+            cache.orders.push(CacheOperation::Remove(SHARD, members));
         })
         .await;
     region.settle().await;
@@ -194,9 +198,9 @@ async fn fewer_replicas_keep_the_primary_and_memcached_nodes_come_and_go() {
             MemberState::Leaving
         ]
     );
-    assert_eq!(cache.status, Status::Modifying);
+    assert_eq!(cache.status, CacheStatus::Modifying);
 
-    let region = Region::new(&{
+    let region = TestRegion::new(&{
         let mut cache = fixture::memcached(2);
         cache.settings.engine_version = String::from("7.0.15");
         cache
@@ -205,8 +209,8 @@ async fn fewer_replicas_keep_the_primary_and_memcached_nodes_come_and_go() {
     region.settle().await;
     region
         .change(|cache| {
-            let added = Member::requested(7200.into(), None, UnixMillis(0));
-            let mut nodes = crate::model::PendingNodes::default();
+            let added = ShardMember::requested(7200.into(), None, UnixMillis(0));
+            let mut nodes = crate::model::PendingNodeChange::default();
             nodes.add.insert(MemberNumber(3), added);
             nodes.remove.push(MemberNumber(1));
             cache.pending.nodes = Some(nodes);
@@ -225,11 +229,11 @@ async fn fewer_replicas_keep_the_primary_and_memcached_nodes_come_and_go() {
 
 #[tokio::test]
 async fn a_deleted_cache_goes_once_its_members_are_gone() {
-    let region = Region::new(&fixture::cache(2)).await;
+    let region = TestRegion::new(&fixture::cache(2)).await;
     region.settle().await;
     region
         .change(|cache| {
-            cache.desired = Desired::Deleted {
+            cache.desired = DesiredState::Deleted {
                 final_snapshot: None,
             }
         })
@@ -253,8 +257,8 @@ async fn a_deleted_cache_goes_once_its_members_are_gone() {
 
 #[tokio::test]
 async fn a_test_failover_is_a_hand_over_or_a_restart_while_a_sentinel_is_away() {
-    let mut region = Region::new(&fixture::cache(3)).await;
-    let sentinel = Sentinel {
+    let mut region = TestRegion::new(&fixture::cache(3)).await;
+    let sentinel = NodeSentinels {
         plain: None,
         tls: None,
         client_password: String::new(),
@@ -265,7 +269,7 @@ async fn a_test_failover_is_a_hand_over_or_a_restart_while_a_sentinel_is_away() 
         .fold(Txn::new(), |txn, node| txn.put(node.as_str(), &sentinel));
     region.catalog.commit(txn).await.unwrap();
     region.settle().await;
-    let order = |cache: &mut Cache| cache.orders.push(Order::TestFailover(SHARD));
+    let order = |cache: &mut Cache| cache.orders.push(CacheOperation::TestFailover(SHARD));
     region.change(order).await;
     region.settle().await;
     let handed_over = region.cache().await.record;
@@ -295,10 +299,10 @@ async fn a_test_failover_is_a_hand_over_or_a_restart_while_a_sentinel_is_away() 
 async fn primaries_of_a_cluster_are_spread_over_zones() {
     let mut cache = fixture::cache(2);
     cache.settings.cluster_mode = true;
-    cache.status = Status::Creating;
+    cache.status = CacheStatus::Creating;
     let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
     for member in shard.members.values_mut() {
-        *member = Member::requested(member.endpoint, None, UnixMillis(0));
+        *member = ShardMember::requested(member.endpoint, None, UnixMillis(0));
     }
     let shard = shard.clone();
     for number in 2..=6 {
@@ -307,7 +311,7 @@ async fn primaries_of_a_cluster_are_spread_over_zones() {
             .shards
             .insert(ShardNumber(number), shard.clone());
     }
-    let region = Region::new(&cache).await;
+    let region = TestRegion::new(&cache).await;
     region.step().await;
     let placed = region.cache().await.record;
     let mut primaries: BTreeMap<_, usize> = BTreeMap::new();
@@ -328,7 +332,7 @@ async fn primaries_of_a_cluster_are_spread_over_zones() {
 async fn a_lost_primary_without_automatic_failover_is_replaced_on_request() {
     let mut cache = fixture::cache(3);
     cache.settings.automatic_failover = false;
-    let mut region = Region::new(&cache).await;
+    let mut region = TestRegion::new(&cache).await;
     region.settle().await;
     region.away.insert(node('a'), Duration::ZERO);
     region.headless = true;
@@ -339,7 +343,7 @@ async fn a_lost_primary_without_automatic_failover_is_replaced_on_request() {
         Some(MemberNumber(1)),
         "nobody asked"
     );
-    let order = Order::MakePrimary(SHARD, MemberNumber(3));
+    let order = CacheOperation::MakePrimary(SHARD, MemberNumber(3));
     region.change(|cache| cache.orders.push(order)).await;
     while primary(&region.cache().await.record) == Some(MemberNumber(1)) {
         region.step().await.expect("another member comes to lead");
@@ -358,7 +362,7 @@ async fn a_lost_primary_without_automatic_failover_is_replaced_on_request() {
 
 #[tokio::test]
 async fn a_new_leader_of_the_catalog_leaves_the_endpoints_open() {
-    let mut region = Region::new(&fixture::cache(3)).await;
+    let mut region = TestRegion::new(&fixture::cache(3)).await;
     region.settle().await;
     region.has_new_leader = true;
     assert_eq!(region.step().await, None);

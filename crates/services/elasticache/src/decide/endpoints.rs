@@ -14,13 +14,13 @@ use quorate_control::{
 };
 
 use crate::model::{
-    Cache, CacheKind, Desired, EngineState, Member, MemberNumber, MemberReport, MemberState, Shard,
-    ShardNumber,
+    Cache, CacheKind, DesiredState, EngineState, MemberNumber, MemberReport, MemberState, Shard,
+    ShardMember, ShardNumber,
 };
 
 /// The observed state of a cache node's server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ObservedState {
+pub enum ObservedMemberState {
     /// The cache node's host has stopped renewing its lease with the catalog's leader, and counts as down.
     Away,
     /// The cache node's host is up, but its server does not answer.
@@ -35,16 +35,16 @@ pub enum ObservedState {
 }
 
 /// The observed states of a cache's members. A missing member's state is unknown, and earlier decisions about it stay.
-pub type Sights = BTreeMap<(ShardNumber, MemberNumber), ObservedState>;
+pub type ObservedMemberStates = BTreeMap<(ShardNumber, MemberNumber), ObservedMemberState>;
 
-impl ObservedState {
+impl ObservedMemberState {
     /// Derives a cache server's observed state from its agent's report.
     #[must_use]
-    pub fn of(report: &MemberReport) -> ObservedState {
+    pub fn of(report: &MemberReport) -> ObservedMemberState {
         match report.engine {
-            EngineState::Down | EngineState::Starting => ObservedState::Down,
-            EngineState::Leading => ObservedState::Leads,
-            EngineState::Following => ObservedState::Follows {
+            EngineState::Down | EngineState::Starting => ObservedMemberState::Down,
+            EngineState::Leading => ObservedMemberState::Leads,
+            EngineState::Following => ObservedMemberState::Follows {
                 linked: report.link.is_some_and(|link| link.up && !link.copying),
             },
         }
@@ -75,7 +75,7 @@ pub fn endpoint_id_of(
     id: &str,
     cache: &Cache,
     (shard, number): (ShardNumber, MemberNumber),
-    member: &Member,
+    member: &ShardMember,
 ) -> String {
     if member.endpoint == cache.endpoint {
         main_endpoint_id(id)
@@ -90,7 +90,7 @@ pub fn endpoint_id_of(
 pub fn decide_endpoints(
     id: &str,
     cache: &Cache,
-    sights: &Sights,
+    sights: &ObservedMemberStates,
     present: &BTreeMap<String, Endpoint>,
     gateway: IpAddr,
 ) -> BTreeMap<String, Endpoint> {
@@ -178,7 +178,7 @@ fn endpoint(at: EndpointAddress, targets: Vec<SocketAddr>, epoch: Epoch) -> Endp
 
 fn main_endpoint(
     cache: &Cache,
-    sights: &Sights,
+    sights: &ObservedMemberStates,
     present: Option<&Endpoint>,
     gateway: IpAddr,
 ) -> Endpoint {
@@ -228,18 +228,18 @@ fn writer(cache: &Cache) -> Option<SocketAddr> {
 }
 
 /// The address of a cache node's server, if both the cache and the node should be running.
-fn serving(cache: &Cache, member: &Member) -> Option<SocketAddr> {
-    let wanted = cache.desired == Desired::Running && member.state == MemberState::Running;
+fn serving(cache: &Cache, member: &ShardMember) -> Option<SocketAddr> {
+    let wanted = cache.desired == DesiredState::Running && member.state == MemberState::Running;
     member.address.filter(|_| wanted)
 }
 
 /// Chooses an endpoint's targets: the eligible members, and previous targets whose state is unknown.
 fn chosen(
     cache: &Cache,
-    sights: &Sights,
+    sights: &ObservedMemberStates,
     present: Option<&Endpoint>,
     primaries_too: bool,
-    fits: impl Fn(ObservedState) -> bool,
+    fits: impl Fn(ObservedMemberState) -> bool,
 ) -> Vec<SocketAddr> {
     let was_target = |address| present.is_some_and(|e| e.targets.contains(&address));
     let mut targets = Vec::new();
@@ -258,16 +258,27 @@ fn chosen(
     targets
 }
 
-fn answering(cache: &Cache, sights: &Sights, present: Option<&Endpoint>) -> Vec<SocketAddr> {
+fn answering(
+    cache: &Cache,
+    sights: &ObservedMemberStates,
+    present: Option<&Endpoint>,
+) -> Vec<SocketAddr> {
     chosen(cache, sights, present, true, |sight| {
-        matches!(sight, ObservedState::Leads | ObservedState::Follows { .. })
+        matches!(
+            sight,
+            ObservedMemberState::Leads | ObservedMemberState::Follows { .. }
+        )
     })
 }
 
 /// The reader endpoint's targets: the replicas whose link is up, or the primary if there are none.
-fn readers(cache: &Cache, sights: &Sights, present: Option<&Endpoint>) -> Vec<SocketAddr> {
+fn readers(
+    cache: &Cache,
+    sights: &ObservedMemberStates,
+    present: Option<&Endpoint>,
+) -> Vec<SocketAddr> {
     let mut targets = chosen(cache, sights, present, false, |sight| {
-        sight == ObservedState::Follows { linked: true }
+        sight == ObservedMemberState::Follows { linked: true }
     });
     if targets.is_empty() {
         targets.extend(writer(cache));
@@ -309,17 +320,17 @@ mod tests {
     const GATEWAY: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
     const SHARD: ShardNumber = ShardNumber(1);
 
-    fn sights(of: &[(u16, ObservedState)]) -> Sights {
+    fn sights(of: &[(u16, ObservedMemberState)]) -> ObservedMemberStates {
         let entry =
-            |(number, sight): &(u16, ObservedState)| ((SHARD, MemberNumber(*number)), *sight);
+            |(number, sight): &(u16, ObservedMemberState)| ((SHARD, MemberNumber(*number)), *sight);
         of.iter().map(entry).collect()
     }
 
-    fn linked(linked: bool) -> ObservedState {
-        ObservedState::Follows { linked }
+    fn linked(linked: bool) -> ObservedMemberState {
+        ObservedMemberState::Follows { linked }
     }
 
-    fn decide(cache: &Cache, sights: &Sights) -> BTreeMap<String, Endpoint> {
+    fn decide(cache: &Cache, sights: &ObservedMemberStates) -> BTreeMap<String, Endpoint> {
         decide_endpoints("c", cache, sights, &BTreeMap::new(), GATEWAY)
     }
 
@@ -330,10 +341,16 @@ mod tests {
             (vec![(2, linked(true)), (3, linked(true))], vec![2, 3]),
             (vec![(2, linked(false)), (3, linked(true))], vec![3]),
             (
-                vec![(2, ObservedState::Away), (3, ObservedState::Down)],
+                vec![
+                    (2, ObservedMemberState::Away),
+                    (3, ObservedMemberState::Down),
+                ],
                 vec![1],
             ),
-            (vec![(2, ObservedState::Leads), (3, linked(false))], vec![1]),
+            (
+                vec![(2, ObservedMemberState::Leads), (3, linked(false))],
+                vec![1],
+            ),
             (vec![], vec![1]),
         ];
         for (seen, wanted) in table {
@@ -349,12 +366,12 @@ mod tests {
         let cache = cache(3);
         let seen = sights(&[(2, linked(true)), (3, linked(true))]);
         let present = decide(&cache, &seen);
-        let after = |seen: &[(u16, ObservedState)]| {
+        let after = |seen: &[(u16, ObservedMemberState)]| {
             let wanted = decide_endpoints("c", &cache, &sights(seen), &present, GATEWAY);
             wanted["elasticache:c:reader"].targets.clone()
         };
         assert_eq!(after(&[]), [at(2), at(3)]);
-        assert_eq!(after(&[(2, ObservedState::Away)]), [at(3)]);
+        assert_eq!(after(&[(2, ObservedMemberState::Away)]), [at(3)]);
     }
 
     #[test]
@@ -364,7 +381,7 @@ mod tests {
         let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
         shard.primary = Some(MemberNumber(2));
         shard.epoch = shard.epoch.next();
-        let seen = sights(&[(1, ObservedState::Away)]);
+        let seen = sights(&[(1, ObservedMemberState::Away)]);
         let after = decide_endpoints("c", &cache, &seen, &before, GATEWAY);
         assert_eq!(before["elasticache:c"].targets, [at(1)]);
         assert_eq!(after["elasticache:c"].targets, [at(2)]);
@@ -381,13 +398,13 @@ mod tests {
         let mut cache = cache(2);
         let members = &mut cache.topology.shards.get_mut(&SHARD).unwrap().members;
         members.get_mut(&MemberNumber(2)).unwrap().state = MemberState::Placed;
-        let wanted = decide(&cache, &Sights::new());
+        let wanted = decide(&cache, &ObservedMemberStates::new());
         assert_eq!(wanted["elasticache:c/0001/001"].targets, [at(1)]);
         assert!(wanted["elasticache:c/0001/002"].targets.is_empty());
-        cache.desired = Desired::Deleted {
+        cache.desired = DesiredState::Deleted {
             final_snapshot: None,
         };
-        let wanted = decide(&cache, &Sights::new());
+        let wanted = decide(&cache, &ObservedMemberStates::new());
         assert!(wanted.values().all(|endpoint| endpoint.targets.is_empty()));
     }
 
@@ -398,7 +415,7 @@ mod tests {
         cache.reader = None;
         let members = &mut cache.topology.shards.get_mut(&SHARD).unwrap().members;
         members.get_mut(&MemberNumber(1)).unwrap().endpoint = cache.endpoint;
-        let wanted = decide(&cache, &Sights::new());
+        let wanted = decide(&cache, &ObservedMemberStates::new());
         assert_eq!(wanted.keys().collect::<Vec<_>>(), ["elasticache:c"]);
         assert_eq!(wanted["elasticache:c"].targets, [at(1)]);
     }
@@ -407,9 +424,9 @@ mod tests {
     fn the_loss_of_a_memcached_node_moves_no_keys_and_a_change_of_nodes_raises_the_version() {
         let mut cache = memcached(3);
         let all = sights(&[
-            (1, ObservedState::Leads),
-            (2, ObservedState::Leads),
-            (3, ObservedState::Leads),
+            (1, ObservedMemberState::Leads),
+            (2, ObservedMemberState::Leads),
+            (3, ObservedMemberState::Leads),
         ]);
         let first = decide(&cache, &all);
         let reported = first["elasticache:c"].cluster.clone().unwrap();
@@ -424,9 +441,9 @@ mod tests {
         assert_eq!(first["elasticache:c"].protocol, EndpointProtocol::Memcached);
 
         let lost = sights(&[
-            (1, ObservedState::Leads),
-            (2, ObservedState::Away),
-            (3, ObservedState::Leads),
+            (1, ObservedMemberState::Leads),
+            (2, ObservedMemberState::Away),
+            (3, ObservedMemberState::Leads),
         ]);
         let second = decide_endpoints("c", &cache, &lost, &first, GATEWAY);
         assert_eq!(second["elasticache:c"].targets, [at(1), at(3)]);

@@ -6,8 +6,9 @@ use std::net::SocketAddr;
 use quorate_base::{Epoch, UnixMillis};
 
 use crate::model::{
-    Auth, Cache, CacheKind, Desired, Engine, Member, MemberNumber, MemberState, PendingChanges,
-    Settings, Shard, ShardNumber, Snapshot, SnapshotSource, SnapshotStatus, Status, Topology,
+    Cache, CacheEngine, CacheKind, CacheSettings, CacheStatus, CacheTopology, ClientAuth,
+    DesiredState, MemberNumber, MemberState, PendingChanges, Shard, ShardMember, ShardNumber,
+    Snapshot, SnapshotSource, SnapshotStatus,
 };
 
 /// Where the engine of a fixture's member listens.
@@ -26,7 +27,7 @@ pub(crate) fn cache(members: u16) -> Cache {
     };
     for number in 1..=members {
         let zone = ["us-east-1a-1", "us-east-1b-1", "us-east-1c-1"][usize::from(number - 1) % 3];
-        let mut member = Member::requested((7100 + number).into(), None, UnixMillis(0));
+        let mut member = ShardMember::requested((7100 + number).into(), None, UnixMillis(0));
         member.node = Some(zone.parse().unwrap());
         member.state = MemberState::Running;
         member.address = Some(at(number));
@@ -36,13 +37,13 @@ pub(crate) fn cache(members: u16) -> Cache {
         kind: CacheKind::ReplicationGroup,
         resource_id: String::from("cache-ABCDEFGHIJKLMNOPQRST"),
         created_at: UnixMillis(0),
-        settings: settings(Engine::Redis, members),
+        settings: settings(CacheEngine::Redis, members),
         pending: PendingChanges::default(),
         orders: Vec::new(),
-        desired: Desired::Running,
-        status: Status::Available,
+        desired: DesiredState::Running,
+        status: CacheStatus::Available,
         status_detail: None,
-        topology: Topology {
+        topology: CacheTopology {
             shards: BTreeMap::from([(ShardNumber(1), shard)]),
         },
         endpoint: 7000.into(),
@@ -62,7 +63,7 @@ pub(crate) fn cache(members: u16) -> Cache {
 pub(crate) fn memcached(nodes: u16) -> Cache {
     let mut cache = cache(nodes);
     cache.kind = CacheKind::Memcached;
-    cache.settings = settings(Engine::Memcached, nodes);
+    cache.settings = settings(CacheEngine::Memcached, nodes);
     cache.reader = None;
     for shard in cache.topology.shards.values_mut() {
         shard.primary = None;
@@ -70,8 +71,8 @@ pub(crate) fn memcached(nodes: u16) -> Cache {
     cache
 }
 
-fn settings(engine: Engine, members: u16) -> Settings {
-    Settings {
+fn settings(engine: CacheEngine, members: u16) -> CacheSettings {
+    CacheSettings {
         description: String::new(),
         engine,
         engine_version: String::from("7.0.15"),
@@ -84,7 +85,7 @@ fn settings(engine: Engine, members: u16) -> Settings {
         multi_az: true,
         zones: Vec::new(),
         port_asked: 6379,
-        auth: Auth::None,
+        auth: ClientAuth::None,
         transit_encryption: false,
         at_rest_encryption: false,
         kms_key: None,
@@ -96,7 +97,7 @@ fn settings(engine: Engine, members: u16) -> Settings {
         maintenance_window: String::from("sun:05:00-sun:06:00"),
         auto_minor_version_upgrade: true,
         notification_topic_arn: None,
-        ..Settings::default()
+        ..CacheSettings::default()
     }
 }
 

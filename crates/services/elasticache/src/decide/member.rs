@@ -23,7 +23,7 @@ pub const CONTRADICTION_MAX_MS: u64 = 5_000;
 
 /// The inputs for deciding a member's next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemberFacts {
+pub struct MemberStepInputs {
     /// Whether this cache node is being removed.
     pub leaving: bool,
     /// Whether the data on disk predates the cache node's last rebuild, and so must be discarded.
@@ -67,12 +67,12 @@ pub struct MemberFacts {
     /// How long at least one replica has been replicating from this member's engine.
     pub followed_ms: u64,
     /// The state of the cache node's server.
-    pub engine: EngineFacts,
+    pub engine: ObservedEngineState,
 }
 
 /// Whether a cache node's server runs, and with which replication role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum EngineFacts {
+pub enum ObservedEngineState {
     /// The cache server is not running.
     Down,
     /// The cache server is running.
@@ -105,7 +105,7 @@ pub enum MemberStep {
 
 /// Decides a member's next step.
 #[must_use]
-pub fn decide_member(facts: &MemberFacts) -> MemberStep {
+pub fn decide_member(facts: &MemberStepInputs) -> MemberStep {
     if facts.leaving {
         return MemberStep::Leave;
     }
@@ -113,20 +113,22 @@ pub fn decide_member(facts: &MemberFacts) -> MemberStep {
         return MemberStep::Discard;
     }
     match facts.engine {
-        EngineFacts::Down => decide_start(facts),
-        EngineFacts::Runs { started, .. } if started != facts.restarts => {
+        ObservedEngineState::Down => decide_start(facts),
+        ObservedEngineState::Runs { started, .. } if started != facts.restarts => {
             let succeeded = facts.followed_ms >= FOLLOWED_MIN_MS;
             if facts.is_primary && facts.watched && !succeeded && facts.due_ms < ELECTION_WAIT_MS {
                 return MemberStep::Supervise;
             }
             MemberStep::Stop
         }
-        EngineFacts::Runs { .. } if facts.alone || facts.coordinated => MemberStep::Supervise,
-        EngineFacts::Runs { follows, .. } => decide_role(facts, follows),
+        ObservedEngineState::Runs { .. } if facts.alone || facts.coordinated => {
+            MemberStep::Supervise
+        }
+        ObservedEngineState::Runs { follows, .. } => decide_role(facts, follows),
     }
 }
 
-fn decide_start(facts: &MemberFacts) -> MemberStep {
+fn decide_start(facts: &MemberStepInputs) -> MemberStep {
     if let Some(why) = facts.cluster_waits {
         return MemberStep::Wait(why);
     }
@@ -152,7 +154,7 @@ fn decide_start(facts: &MemberFacts) -> MemberStep {
     }
 }
 
-fn decide_role(facts: &MemberFacts, follows: Option<SocketAddr>) -> MemberStep {
+fn decide_role(facts: &MemberStepInputs, follows: Option<SocketAddr>) -> MemberStep {
     let wanted = if facts.is_primary {
         None
     } else if facts.primary.is_some() {
@@ -193,8 +195,8 @@ mod tests {
     use super::*;
     use crate::decide::fixture::at;
 
-    fn facts() -> MemberFacts {
-        MemberFacts {
+    fn facts() -> MemberStepInputs {
+        MemberStepInputs {
             primary_dead: false,
             leaving: false,
             outdated: false,
@@ -214,24 +216,24 @@ mod tests {
             restarts: 0,
             due_ms: 0,
             followed_ms: FOLLOWED_MIN_MS,
-            engine: EngineFacts::Down,
+            engine: ObservedEngineState::Down,
         }
     }
 
-    fn runs(follows: Option<SocketAddr>) -> EngineFacts {
-        EngineFacts::Runs {
+    fn runs(follows: Option<SocketAddr>) -> ObservedEngineState {
+        ObservedEngineState::Runs {
             started: 0,
             follows,
         }
     }
 
-    fn decide(change: impl FnOnce(&mut MemberFacts)) -> MemberStep {
+    fn decide(change: impl FnOnce(&mut MemberStepInputs)) -> MemberStep {
         let mut facts = facts();
         change(&mut facts);
         decide_member(&facts)
     }
 
-    fn primary(facts: &mut MemberFacts) {
+    fn primary(facts: &mut MemberStepInputs) {
         facts.is_primary = true;
         facts.primary = None;
         facts.own = Some(at(1));

@@ -2,22 +2,22 @@
 //!
 //! Owns what follows from a record and from what was observed. Must not do I/O or read a clock.
 
-pub mod cluster;
-pub mod daily;
+pub mod automated_snapshots;
+pub mod cluster_mode;
+pub mod cluster_takeover;
+pub mod data_completeness;
 pub mod endpoints;
-pub mod fit;
+pub mod failover;
 #[cfg(test)]
 pub(crate) mod fixture;
-pub mod in_sync;
+pub mod in_sync_replicas;
 pub mod member;
-pub mod memory;
+pub mod memory_fit;
+pub mod memory_limit;
 pub mod placement;
-pub(crate) mod restart;
+pub(crate) mod promotion_safety;
+pub(crate) mod restart_delay;
 pub mod slots;
 pub mod snapshot;
 pub mod status;
-pub mod successor;
-pub mod takeover;
-pub mod whole;
-pub(crate) mod withdrawal;
-pub(crate) mod witness;
+pub(crate) mod unhealthy_host;

@@ -6,7 +6,7 @@ use quorate_base::{NodeId, ZoneName};
 
 /// A Quorate node that is a candidate for running a cache's member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NodeFacts {
+pub struct PlacementCandidate {
     /// The candidate node's id.
     pub node: NodeId,
     /// Whether the node is up, and is not being decommissioned.
@@ -26,13 +26,13 @@ pub struct NodeFacts {
 /// - the host with the fewest cache nodes, then the fewest primaries, then by name
 #[must_use]
 pub fn decide_placement(
-    nodes: &[NodeFacts],
+    nodes: &[PlacementCandidate],
     zone: Option<&ZoneName>,
     beside: &[ZoneName],
     leading: &[ZoneName],
 ) -> Option<NodeId> {
     let able = nodes.iter().filter(|n| n.alive && n.has_engine);
-    let rank = |facts: &&NodeFacts| {
+    let rank = |facts: &&PlacementCandidate| {
         let own = facts.node.zone();
         let wanted = zone.is_some_and(|zone| *zone == own);
         let count = |zones: &[ZoneName]| zones.iter().filter(|zone| **zone == own).count();
@@ -59,9 +59,9 @@ mod tests {
         format!("us-east-1{letter}").parse().unwrap()
     }
 
-    fn nodes() -> Vec<NodeFacts> {
+    fn nodes() -> Vec<PlacementCandidate> {
         ['a', 'b', 'c']
-            .map(|letter| NodeFacts {
+            .map(|letter| PlacementCandidate {
                 node: zone(letter).node(1),
                 alive: true,
                 has_engine: true,
@@ -89,7 +89,9 @@ mod tests {
         let mut nodes = nodes();
         let requested = Some(&zone('c')).cloned();
         let beside = [zone('c'), zone('c')];
-        let place = |nodes: &[NodeFacts]| decide_placement(nodes, requested.as_ref(), &beside, &[]);
+        let place = |nodes: &[PlacementCandidate]| {
+            decide_placement(nodes, requested.as_ref(), &beside, &[])
+        };
         assert_eq!(place(&nodes), Some(zone('c').node(1)));
         nodes[2].alive = false;
         assert_eq!(place(&nodes), Some(zone('a').node(1)));
@@ -109,7 +111,7 @@ mod tests {
     fn the_emptiest_able_node_is_taken() {
         let mut nodes = nodes();
         nodes[1].members = 0;
-        let place = |nodes: &[NodeFacts]| decide_placement(nodes, None, &[], &[]);
+        let place = |nodes: &[PlacementCandidate]| decide_placement(nodes, None, &[], &[]);
         assert_eq!(place(&nodes), Some(zone('b').node(1)));
         nodes[1].has_engine = false;
         nodes[0].alive = false;

@@ -6,8 +6,10 @@
 
 use quorate_base::UnixMillis;
 
-use crate::decide::endpoints::{ObservedState, Sights};
-use crate::model::{Cache, Desired, MemberNumber, Shard, ShardNumber, Snapshot, Taker};
+use crate::decide::endpoints::{ObservedMemberState, ObservedMemberStates};
+use crate::model::{
+    Cache, DesiredState, MemberNumber, Shard, ShardNumber, ShardSnapshotAttempt, Snapshot,
+};
 
 /// The most attempts at one shard's snapshot.
 pub const ATTEMPTS_MAX: u32 = 4;
@@ -20,11 +22,11 @@ const LOSS_UNNOTICED_MS: u64 = 60_000;
 
 /// The next step of a snapshot in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Taking {
+pub enum SnapshotStep {
     /// Cache nodes are taking the snapshot, or none is ready to yet.
     Wait,
     /// Record this shard's snapshot attempt: either a cache node is assigned to it, or the assigned node is gone.
-    Note(ShardNumber, Taker),
+    Note(ShardNumber, ShardSnapshotAttempt),
     /// The data of all shards has been uploaded, so the snapshot is complete.
     Complete,
     /// The snapshot cannot be taken, for this reason.
@@ -33,27 +35,27 @@ pub enum Taking {
 
 /// Decides the next step of a snapshot in progress; `requested` is the cache node that the user's request names.
 #[must_use]
-pub fn decide_taking(
+pub fn decide_snapshot_step(
     cache: &Cache,
     snapshot: &Snapshot,
     requested: Option<(ShardNumber, MemberNumber)>,
-    sights: &Sights,
+    sights: &ObservedMemberStates,
     now: UnixMillis,
-) -> Taking {
+) -> SnapshotStep {
     // Wait for resharding to end: a migrating key could be in both shards' snapshots, or in neither.
     let moves = cache.topology.shards.values().any(|shard| {
         let wanted = shard.slots_wanted.as_ref();
         wanted.is_some_and(|wanted| *wanted != shard.slots)
     });
     let is_fresh = |at| snapshot.created_at.millis_since(at) < LOSS_UNNOTICED_MS;
-    if cache.desired != Desired::Running
+    if cache.desired != DesiredState::Running
         && cache
             .topology
             .shards
             .values()
             .any(|shard| shard.lost_at.is_some_and(is_fresh))
     {
-        return Taking::Fail(String::from(
+        return SnapshotStep::Fail(String::from(
             "a shard has just lost data, which a retired copy may have: see `quorate copies`",
         ));
     }
@@ -68,9 +70,11 @@ pub fn decide_taking(
         if let Some(taker) = taker
             && let Some(member) = taker.member
         {
-            if !shard.members.contains_key(&member) || sight(member) == Some(ObservedState::Away) {
+            if !shard.members.contains_key(&member)
+                || sight(member) == Some(ObservedMemberState::Away)
+            {
                 let failure = format!("member {:03} does not answer", member.0);
-                return Taking::Note(*number, taker.failed(failure, now));
+                return SnapshotStep::Note(*number, taker.failed(failure, now));
             }
             continue;
         }
@@ -79,24 +83,24 @@ pub fn decide_taking(
         let member = member.filter(|_| !moves);
         match decide_attempt(snapshot, taker, member, now) {
             Ok(None) => {}
-            Ok(Some(taker)) => return Taking::Note(*number, taker),
-            Err(why) => return Taking::Fail(why),
+            Ok(Some(taker)) => return SnapshotStep::Note(*number, taker),
+            Err(why) => return SnapshotStep::Fail(why),
         }
     }
     if complete {
-        Taking::Complete
+        SnapshotStep::Complete
     } else {
-        Taking::Wait
+        SnapshotStep::Wait
     }
 }
 
 /// Plans the next attempt for a shard that no member is snapshotting, after the backoff; or says why there is none.
 fn decide_attempt(
     snapshot: &Snapshot,
-    taker: Option<&Taker>,
+    taker: Option<&ShardSnapshotAttempt>,
     member: Option<MemberNumber>,
     now: UnixMillis,
-) -> Result<Option<Taker>, String> {
+) -> Result<Option<ShardSnapshotAttempt>, String> {
     let attempts = taker.map_or(0, |taker| taker.attempt);
     let failure = taker.and_then(|taker| taker.failure.clone());
     if attempts >= ATTEMPTS_MAX {
@@ -110,7 +114,7 @@ fn decide_attempt(
             String::from("no member became available for the snapshot in time")
         })),
         None => Ok(None),
-        Some(member) => Ok(Some(Taker {
+        Some(member) => Ok(Some(ShardSnapshotAttempt {
             member: Some(member),
             attempt: attempts + 1,
             since: now,
@@ -124,11 +128,11 @@ fn decide_attempt(
 fn pick_member(
     shard: &Shard,
     requested: Option<MemberNumber>,
-    taker: Option<&Taker>,
-    sight: impl Fn(MemberNumber) -> Option<ObservedState>,
+    taker: Option<&ShardSnapshotAttempt>,
+    sight: impl Fn(MemberNumber) -> Option<ObservedMemberState>,
 ) -> Option<MemberNumber> {
-    let linked = |member| sight(member) == Some(ObservedState::Follows { linked: true });
-    let leads = |member| sight(member) == Some(ObservedState::Leads);
+    let linked = |member| sight(member) == Some(ObservedMemberState::Follows { linked: true });
+    let leads = |member| sight(member) == Some(ObservedMemberState::Leads);
     if let Some(requested) = requested {
         return Some(requested).filter(|member| linked(*member) || leads(*member));
     }
@@ -141,11 +145,11 @@ fn pick_member(
     }
 }
 
-impl Taker {
+impl ShardSnapshotAttempt {
     /// Marks this attempt to snapshot a shard as failed, and unassigns its cache node.
     #[must_use]
-    pub fn failed(&self, failure: String, now: UnixMillis) -> Taker {
-        Taker {
+    pub fn failed(&self, failure: String, now: UnixMillis) -> ShardSnapshotAttempt {
+        ShardSnapshotAttempt {
             member: None,
             attempt: self.attempt,
             since: now,
@@ -194,22 +198,22 @@ mod tests {
     const SHARD: ShardNumber = ShardNumber(1);
     const NOW: UnixMillis = UnixMillis(10_000_000);
 
-    fn sights(cache: &Cache, but: &[(u16, ObservedState)]) -> Sights {
+    fn sights(cache: &Cache, but: &[(u16, ObservedMemberState)]) -> ObservedMemberStates {
         let members = cache.topology.shards[&SHARD].members.keys();
         members
             .map(|member| {
                 let changed = but.iter().find(|(number, _)| *number == member.0);
                 let sight = match member.0 {
-                    1 => ObservedState::Leads,
-                    _ => ObservedState::Follows { linked: true },
+                    1 => ObservedMemberState::Leads,
+                    _ => ObservedMemberState::Follows { linked: true },
                 };
                 ((SHARD, *member), changed.map_or(sight, |(_, sight)| *sight))
             })
             .collect()
     }
 
-    fn taker(member: Option<u16>, attempt: u32) -> Taker {
-        Taker {
+    fn taker(member: Option<u16>, attempt: u32) -> ShardSnapshotAttempt {
+        ShardSnapshotAttempt {
             member: member.map(MemberNumber),
             attempt,
             since: NOW,
@@ -219,40 +223,43 @@ mod tests {
 
     fn decide(
         members: u16,
-        taker: Option<Taker>,
+        taker: Option<ShardSnapshotAttempt>,
         requested: Option<u16>,
-        but: &[(u16, ObservedState)],
+        but: &[(u16, ObservedMemberState)],
         now: UnixMillis,
-    ) -> Taking {
+    ) -> SnapshotStep {
         let cache = fixture::cache(members);
         let mut snapshot = fixture::snapshot(&cache);
         snapshot.created_at = NOW;
         snapshot.takers = taker.map(|taker| (SHARD, taker)).into_iter().collect();
         let requested = requested.map(|member| (SHARD, MemberNumber(member)));
-        decide_taking(&cache, &snapshot, requested, &sights(&cache, but), now)
+        decide_snapshot_step(&cache, &snapshot, requested, &sights(&cache, but), now)
     }
 
-    fn chosen(taking: &Taking) -> Option<(u16, u32)> {
+    fn chosen(taking: &SnapshotStep) -> Option<(u16, u32)> {
         match taking {
-            Taking::Note(SHARD, taker) => Some((taker.member?.0, taker.attempt)),
+            SnapshotStep::Note(SHARD, taker) => Some((taker.member?.0, taker.attempt)),
             _ => None,
         }
     }
 
     #[test]
     fn a_replica_that_is_linked_takes_it_and_the_primary_where_there_is_none() {
-        let unlinked = ObservedState::Follows { linked: false };
+        let unlinked = ObservedMemberState::Follows { linked: false };
         for (members, requested, but, wanted) in [
             (3, None, vec![], Some((2, 1))),
             (3, None, vec![(2, unlinked)], Some((3, 1))),
             (
                 3,
                 None,
-                vec![(2, ObservedState::Down), (3, ObservedState::Away)],
+                vec![
+                    (2, ObservedMemberState::Down),
+                    (3, ObservedMemberState::Away),
+                ],
                 Some((1, 1)),
             ),
             (1, None, vec![], Some((1, 1))),
-            (1, None, vec![(1, ObservedState::Down)], None),
+            (1, None, vec![(1, ObservedMemberState::Down)], None),
             (3, Some(3), vec![], Some((3, 1))),
             (3, Some(1), vec![], Some((1, 1))),
             (3, Some(3), vec![(3, unlinked)], None),
@@ -264,38 +271,39 @@ mod tests {
 
     #[test]
     fn whoever_takes_it_is_let_alone_until_its_node_is_gone() {
-        let at = |but: &[(u16, ObservedState)]| decide(3, Some(taker(Some(2), 1)), None, but, NOW);
-        assert_eq!(at(&[]), Taking::Wait);
-        assert_eq!(at(&[(2, ObservedState::Down)]), Taking::Wait);
-        let Taking::Note(SHARD, gone) = at(&[(2, ObservedState::Away)]) else {
+        let at =
+            |but: &[(u16, ObservedMemberState)]| decide(3, Some(taker(Some(2), 1)), None, but, NOW);
+        assert_eq!(at(&[]), SnapshotStep::Wait);
+        assert_eq!(at(&[(2, ObservedMemberState::Down)]), SnapshotStep::Wait);
+        let SnapshotStep::Note(SHARD, gone) = at(&[(2, ObservedMemberState::Away)]) else {
             panic!("it is waited for")
         };
         assert_eq!((gone.member, gone.attempt), (None, 1));
         assert!(gone.failure.unwrap().contains("002"));
         let removed = decide(1, Some(taker(Some(2), 1)), None, &[], NOW);
-        assert!(matches!(removed, Taking::Note(..)), "{removed:?}");
+        assert!(matches!(removed, SnapshotStep::Note(..)), "{removed:?}");
     }
 
     #[test]
     fn attempts_pause_go_to_others_and_end_with_the_reason() {
         let soon = decide(3, Some(taker(None, 1)), None, &[], NOW);
-        assert_eq!(soon, Taking::Wait);
+        assert_eq!(soon, SnapshotStep::Wait);
         let later = UnixMillis(NOW.0 + RETRY_AFTER_MS * 3);
         let second = decide(3, Some(taker(None, 1)), None, &[], later);
         assert_eq!(chosen(&second), Some((3, 2)));
         let third = decide(3, Some(taker(None, 2)), None, &[], later);
         assert_eq!(chosen(&third), Some((2, 3)));
         let last = decide(3, Some(taker(None, ATTEMPTS_MAX)), None, &[], later);
-        assert_eq!(last, Taking::Fail(String::from("full")));
+        assert_eq!(last, SnapshotStep::Fail(String::from("full")));
     }
 
     #[test]
     fn a_member_is_not_waited_for_for_ever() {
-        let away = [(1, ObservedState::Away)];
-        assert_eq!(decide(1, None, None, &away, NOW), Taking::Wait);
+        let away = [(1, ObservedMemberState::Away)];
+        assert_eq!(decide(1, None, None, &away, NOW), SnapshotStep::Wait);
         let late = UnixMillis(NOW.0 + MEMBER_WAIT_MS + 1);
         let failed = decide(1, None, None, &away, late);
-        assert!(matches!(failed, Taking::Fail(_)), "{failed:?}");
+        assert!(matches!(failed, SnapshotStep::Fail(_)), "{failed:?}");
     }
 
     #[test]
@@ -305,11 +313,11 @@ mod tests {
         let sights = sights(&cache, &[]);
         let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
         shard.slots_wanted = Some(vec![crate::model::SlotRange { first: 0, last: 9 }]);
-        let moves = decide_taking(&cache, &snapshot, None, &sights, UnixMillis(0));
-        assert_eq!(moves, Taking::Wait);
+        let moves = decide_snapshot_step(&cache, &snapshot, None, &sights, UnixMillis(0));
+        assert_eq!(moves, SnapshotStep::Wait);
         let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
         shard.slots = shard.slots_wanted.clone().unwrap();
-        let moved = decide_taking(&cache, &snapshot, None, &sights, UnixMillis(0));
+        let moved = decide_snapshot_step(&cache, &snapshot, None, &sights, UnixMillis(0));
         assert_eq!(chosen(&moved), Some((2, 1)));
     }
 
@@ -319,8 +327,8 @@ mod tests {
         let mut snapshot = fixture::snapshot(&cache);
         let object = snapshot.object("s", SHARD, 1);
         snapshot.shards.push((SHARD, Vec::new(), object.clone(), 9));
-        let taking = decide_taking(&cache, &snapshot, None, &sights(&cache, &[]), NOW);
-        assert_eq!(taking, Taking::Complete);
+        let taking = decide_snapshot_step(&cache, &snapshot, None, &sights(&cache, &[]), NOW);
+        assert_eq!(taking, SnapshotStep::Complete);
         let source = decide_source(&cache, SHARD, &snapshot);
         assert_eq!(source, Ok(Some((object.as_str(), 9))));
         snapshot.shards.clear();

@@ -1,9 +1,9 @@
 //! Status transitions of caches, and their events.
 
-use crate::decide::endpoints::{ObservedState, Sights};
+use crate::decide::endpoints::{ObservedMemberState, ObservedMemberStates};
 use crate::model::{
-    Cache, CacheKind, Desired, Member, MemberNumber, MemberState, Shard, ShardNumber, Status,
-    Transit, Watched,
+    Cache, CacheKind, CacheStatus, DesiredState, MemberNumber, MemberState, SentinelCacheView,
+    Shard, ShardMember, ShardNumber, TransitEncryption,
 };
 
 /// At least two Sentinels must agree that a primary is down, and elect another.
@@ -11,9 +11,9 @@ const SENTINELS_MIN: usize = 2;
 
 /// A status transition and its event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StatusMove {
+pub struct StatusTransition {
     /// The cache's new status.
-    pub to: Status,
+    pub to: CacheStatus,
     /// The event's message; none where AWS has no event.
     pub message: Option<&'static str>,
 }
@@ -21,13 +21,16 @@ pub struct StatusMove {
 /// The cache nodes that do not have their assigned role, or do not run with the current settings. Those on a host that is down are
 /// left out: they return with the host, or are moved.
 #[must_use]
-pub fn unsettled(cache: &Cache, sights: &Sights) -> Vec<(ShardNumber, MemberNumber)> {
+pub fn unsettled(cache: &Cache, sights: &ObservedMemberStates) -> Vec<(ShardNumber, MemberNumber)> {
     let mut found = Vec::new();
     for (number, shard) in &cache.topology.shards {
         for (member_number, member) in &shard.members {
             let at = (*number, *member_number);
-            let sight = sights.get(&at).copied().unwrap_or(ObservedState::Down);
-            let away = sight == ObservedState::Away && member.node.is_some();
+            let sight = sights
+                .get(&at)
+                .copied()
+                .unwrap_or(ObservedMemberState::Down);
+            let away = sight == ObservedMemberState::Away && member.node.is_some();
             if !away && !is_settled(cache, shard, *member_number, member, sight) {
                 found.push(at);
             }
@@ -40,19 +43,19 @@ fn is_settled(
     cache: &Cache,
     shard: &Shard,
     number: MemberNumber,
-    member: &Member,
-    sight: ObservedState,
+    member: &ShardMember,
+    sight: ObservedMemberState,
 ) -> bool {
     let leads = cache.kind == CacheKind::Memcached || shard.primary == Some(number);
     let role = match sight {
-        ObservedState::Leads => leads,
-        ObservedState::Follows { linked } => !leads && linked,
-        ObservedState::Away | ObservedState::Down => false,
+        ObservedMemberState::Leads => leads,
+        ObservedMemberState::Follows { linked } => !leads && linked,
+        ObservedMemberState::Away | ObservedMemberState::Down => false,
     };
     let transit = cache.settings.transit();
     let listens = match member.parameters.front {
         Some(takes) => takes == transit,
-        None => transit != Transit::Preferred,
+        None => transit != TransitEncryption::Preferred,
     };
     let generation = cache.settings.serverless.as_ref().map(|it| it.generation);
     member.state == MemberState::Running
@@ -65,12 +68,12 @@ fn is_settled(
 /// Whether the Sentinels could promote a replica if the primary were lost. At least two Sentinels must each know another Sentinel
 /// and all running replicas. `seen` has the reports of the Sentinels on live hosts.
 #[must_use]
-pub fn is_guarded(cache: &Cache, seen: &[Watched]) -> bool {
+pub fn can_fail_over(cache: &Cache, seen: &[SentinelCacheView]) -> bool {
     let shards = cache.topology.shards.values();
     let members = shards.flat_map(Shard::replicas);
     let running = members.filter(|(_, member)| member.state == MemberState::Running);
     let replicas = running.count();
-    let knows = |w: &&Watched| w.others > 0 && usize::from(w.replicas) >= replicas;
+    let knows = |w: &&SentinelCacheView| w.others > 0 && usize::from(w.replicas) >= replicas;
     let watched = cache.kind == CacheKind::ReplicationGroup
         && cache.settings.automatic_failover
         && !cache.settings.cluster_mode
@@ -79,11 +82,11 @@ pub fn is_guarded(cache: &Cache, seen: &[Watched]) -> bool {
 }
 
 /// Whether a durable shard has a replica that follows its primary, and is not in sync yet.
-fn awaits_protection(cache: &Cache, sights: &Sights) -> bool {
+fn awaits_protection(cache: &Cache, sights: &ObservedMemberStates) -> bool {
     let mut shards = cache.topology.shards.iter();
     let awaits = |(number, shard): (&ShardNumber, &Shard)| {
         let follows = |member| {
-            sights.get(&(*number, member)) == Some(&ObservedState::Follows { linked: true })
+            sights.get(&(*number, member)) == Some(&ObservedMemberState::Follows { linked: true })
         };
         let mut replicas = shard.replicas();
         replicas.any(|(member, _)| follows(member) && !shard.in_sync.replicas.contains(&member))
@@ -93,11 +96,15 @@ fn awaits_protection(cache: &Cache, sights: &Sights) -> bool {
 
 /// Decides the cache's next status, if it changes. `seen` has the reports of the Sentinels on live nodes.
 #[must_use]
-pub fn decide_status(cache: &Cache, sights: &Sights, seen: &[Watched]) -> Option<StatusMove> {
+pub fn decide_status(
+    cache: &Cache,
+    sights: &ObservedMemberStates,
+    seen: &[SentinelCacheView],
+) -> Option<StatusTransition> {
     // A snapshot changes no member, so it does not wait for one that was unwell before.
-    if cache.status == Status::Snapshotting && cache.orders.is_empty() {
-        return Some(StatusMove {
-            to: Status::Available,
+    if cache.status == CacheStatus::Snapshotting && cache.orders.is_empty() {
+        return Some(StatusTransition {
+            to: CacheStatus::Available,
             message: None,
         });
     }
@@ -110,32 +117,37 @@ pub fn decide_status(cache: &Cache, sights: &Sights, seen: &[Watched]) -> Option
         || resharding
         || !cache.orders.is_empty()
         || !unsettled(cache, sights).is_empty()
-        || !is_guarded(cache, seen)
+        || !can_fail_over(cache, seen)
         || awaits_protection(cache, sights);
     // A cache's creation completes only once all of its nodes have run, whatever happens to their hosts later.
     let unmade = shards().any(|shard| {
         let mut members = shard.members.values();
         members.any(|member| member.state == MemberState::Placed)
     });
-    if busy || cache.desired != Desired::Running {
+    if busy || cache.desired != DesiredState::Running {
         return None;
     }
     let message = match cache.status {
-        Status::Creating if unmade => return None,
-        Status::Creating => match cache.kind {
+        CacheStatus::Creating if unmade => return None,
+        CacheStatus::Creating => match cache.kind {
             _ if cache.settings.is_serverless() => Some("Serverless cache created"),
             CacheKind::ReplicationGroup => Some("Replication group created"),
             CacheKind::LoneNode | CacheKind::Memcached => Some("Cache cluster created"),
         },
-        Status::Modifying if cache.pending.apply_now && !cache.pending.is_empty() => return None,
-        Status::Modifying | Status::Snapshotting => None,
-        Status::Rebooting => Some("Cache node restarted"),
-        Status::Available | Status::Deleting | Status::CreateFailed | Status::RestoreFailed => {
+        CacheStatus::Modifying if cache.pending.apply_now && !cache.pending.is_empty() => {
+            return None;
+        }
+        CacheStatus::Modifying | CacheStatus::Snapshotting => None,
+        CacheStatus::Rebooting => Some("Cache node restarted"),
+        CacheStatus::Available
+        | CacheStatus::Deleting
+        | CacheStatus::CreateFailed
+        | CacheStatus::RestoreFailed => {
             return None;
         }
     };
-    Some(StatusMove {
-        to: Status::Available,
+    Some(StatusTransition {
+        to: CacheStatus::Available,
         message,
     })
 }
@@ -148,13 +160,13 @@ mod tests {
     const SHARD: ShardNumber = ShardNumber(1);
     const FIRST: MemberNumber = MemberNumber(1);
 
-    fn sights(cache: &Cache) -> Sights {
+    fn sights(cache: &Cache) -> ObservedMemberStates {
         let shard = &cache.topology.shards[&SHARD];
         let sight = |member| {
             if shard.primary == Some(member) {
-                ObservedState::Leads
+                ObservedMemberState::Leads
             } else {
-                ObservedState::Follows { linked: true }
+                ObservedMemberState::Follows { linked: true }
             }
         };
         let members = shard.members.keys();
@@ -163,8 +175,8 @@ mod tests {
             .collect()
     }
 
-    fn guards() -> [Watched; 2] {
-        [Watched {
+    fn guards() -> [SentinelCacheView; 2] {
+        [SentinelCacheView {
             others: 2,
             replicas: 2,
             down: false,
@@ -174,29 +186,29 @@ mod tests {
     #[test]
     fn a_group_is_available_once_all_its_members_are_what_they_should_be() {
         let mut cache = fixture::cache(3);
-        cache.status = Status::Creating;
+        cache.status = CacheStatus::Creating;
         let well = sights(&cache);
         assert_eq!(
             decide_status(&cache, &well, &guards()).map(|m| m.to),
-            Some(Status::Available)
+            Some(CacheStatus::Available)
         );
 
         for (sight, why) in [
-            (ObservedState::Down, "an engine does not answer"),
+            (ObservedMemberState::Down, "an engine does not answer"),
             (
-                ObservedState::Away,
+                ObservedMemberState::Away,
                 "a node went away before its engine ran",
             ),
             (
-                ObservedState::Follows { linked: false },
+                ObservedMemberState::Follows { linked: false },
                 "a replica has no link",
             ),
-            (ObservedState::Leads, "a replica leads"),
+            (ObservedMemberState::Leads, "a replica leads"),
         ] {
             let mut bad = well.clone();
             bad.insert((SHARD, MemberNumber(2)), sight);
             let mut cache = cache.clone();
-            if sight == ObservedState::Away {
+            if sight == ObservedMemberState::Away {
                 let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
                 shard.members.get_mut(&MemberNumber(2)).unwrap().state = MemberState::Placed;
             }
@@ -207,10 +219,10 @@ mod tests {
     #[test]
     fn a_group_is_not_available_before_its_sentinels_could_fail_it_over() {
         let mut cache = fixture::cache(3);
-        cache.status = Status::Creating;
+        cache.status = CacheStatus::Creating;
         cache.settings.automatic_failover = true;
         let well = sights(&cache);
-        let knows = |others, replicas| Watched {
+        let knows = |others, replicas| SentinelCacheView {
             others,
             replicas,
             down: false,
@@ -230,9 +242,9 @@ mod tests {
     #[test]
     fn a_node_that_is_away_does_not_keep_a_group_from_being_available() {
         let mut cache = fixture::cache(3);
-        cache.status = Status::Modifying;
+        cache.status = CacheStatus::Modifying;
         let mut sights = sights(&cache);
-        sights.insert((SHARD, MemberNumber(3)), ObservedState::Away);
+        sights.insert((SHARD, MemberNumber(3)), ObservedMemberState::Away);
         assert!(decide_status(&cache, &sights, &guards()).is_some());
         assert!(unsettled(&cache, &sights).is_empty());
     }
@@ -240,7 +252,7 @@ mod tests {
     #[test]
     fn a_restart_and_an_order_that_are_not_carried_out_are_waited_for() {
         let mut cache = fixture::cache(2);
-        cache.status = Status::Rebooting;
+        cache.status = CacheStatus::Rebooting;
         let sights = sights(&cache);
         let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
         shard.members.get_mut(&FIRST).unwrap().restarts += 1;
@@ -249,14 +261,16 @@ mod tests {
         let shard = cache.topology.shards.get_mut(&SHARD).unwrap();
         shard.members.get_mut(&FIRST).unwrap().started += 1;
         assert!(decide_status(&cache, &sights, &guards()).is_some());
-        cache.orders.push(crate::model::Order::TestFailover(SHARD));
+        cache
+            .orders
+            .push(crate::model::CacheOperation::TestFailover(SHARD));
         assert_eq!(decide_status(&cache, &sights, &guards()), None);
     }
 
     #[test]
     fn a_cluster_is_available_once_no_slot_is_to_move() {
         let mut cache = fixture::cache(2);
-        cache.status = Status::Modifying;
+        cache.status = CacheStatus::Modifying;
         cache.settings.cluster_mode = true;
         let sights = sights(&cache);
         assert_eq!(decide_status(&cache, &sights, &[]), None, "no slots yet");
@@ -275,18 +289,18 @@ mod tests {
     fn a_snapshot_ends_although_a_replica_does_not_start() {
         let mut cache = fixture::cache(2);
         let mut sights = sights(&cache);
-        sights.insert((SHARD, MemberNumber(2)), ObservedState::Down);
-        cache.status = Status::Snapshotting;
+        sights.insert((SHARD, MemberNumber(2)), ObservedMemberState::Down);
+        cache.status = CacheStatus::Snapshotting;
         let next = decide_status(&cache, &sights, &guards());
-        assert_eq!(next.map(|it| it.to), Some(Status::Available));
+        assert_eq!(next.map(|it| it.to), Some(CacheStatus::Available));
     }
 
     #[test]
     fn a_deleted_cache_keeps_its_status() {
         let mut cache = fixture::cache(2);
         let sights = sights(&cache);
-        cache.status = Status::Modifying;
-        cache.desired = Desired::Deleted {
+        cache.status = CacheStatus::Modifying;
+        cache.desired = DesiredState::Deleted {
             final_snapshot: None,
         };
         assert_eq!(decide_status(&cache, &sights, &guards()), None);

@@ -8,7 +8,8 @@ use quorate_base::UnixMillis;
 use quorate_control::{EndpointAddress, Record};
 
 use crate::model::{
-    Durability, Engine, Member, MemberNumber, Settings, ShardNumber, Status, Tag, Topology, Transit,
+    CacheEngine, CacheSettings, CacheStatus, CacheTopology, Durability, MemberNumber, ShardMember,
+    ShardNumber, Tag, TransitEncryption,
 };
 
 /// A replication group, or a cache cluster that is in none. Id in the catalog: its identifier, in lower case.
@@ -25,19 +26,19 @@ pub struct Cache {
     /// When the cache was created.
     pub created_at: UnixMillis,
     /// The settings in force.
-    pub settings: Settings,
+    pub settings: CacheSettings,
     /// The changes that wait for the maintenance window, or (with `apply_now`) for the controller.
     pub pending: PendingChanges,
     /// The queued operations that users have requested, such as reboots and failovers, oldest first.
-    pub orders: Vec<Order>,
+    pub orders: Vec<CacheOperation>,
     /// Whether the cache should run or be deleted.
-    pub desired: Desired,
+    pub desired: DesiredState,
     /// The cache's API status: a replication group's `Status`, or a cache cluster's `CacheClusterStatus`.
-    pub status: Status,
+    pub status: CacheStatus,
     /// Why the status is not `available`, where there is more to say than the status.
     pub status_detail: Option<String>,
     /// The cache's shards, each with its members, its primary and its failover epoch.
-    pub topology: Topology,
+    pub topology: CacheTopology,
     /// The fixed address of the primary endpoint, the configuration endpoint, or a standalone node.
     #[serde(rename = "endpoint_port")]
     pub endpoint: EndpointAddress,
@@ -52,7 +53,7 @@ pub struct Cache {
     pub configuration_version: u64,
     /// Unused and always empty. Earlier versions cannot read a record without this field.
     pub parameters_applied: String,
-    /// Unused and always false, but earlier versions need the field. See [`Member::parameters`].
+    /// Unused and always false, but earlier versions need the field. See [`ShardMember::parameters`].
     pub pending_reboot: bool,
     /// The cache's tags.
     pub tags: Vec<Tag>,
@@ -85,29 +86,29 @@ pub struct PendingChanges {
     pub node_type: Option<String>,
     /// The pending `Engine`. A Redis cache can become a Valkey one, which runs the pending engine version.
     #[serde(default)]
-    pub engine: Option<Engine>,
+    pub engine: Option<CacheEngine>,
     /// The pending `EngineVersion`.
     pub engine_version: Option<String>,
-    /// The pending engine version as it is reported to users; see [`Settings::version_asked`](crate::model::Settings).
+    /// The pending engine version as it is reported to users; see [`CacheSettings::version_asked`](crate::model::CacheSettings).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version_asked: Option<String>,
     /// The pending `AutomaticFailoverEnabled`.
     pub automatic_failover: Option<bool>,
     /// The pending in-transit encryption: `TransitEncryptionEnabled` and `TransitEncryptionMode`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub transit: Option<Transit>,
+    pub transit: Option<TransitEncryption>,
     /// `Durability`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub durability: Option<Durability>,
     /// The Memcached nodes to add and to remove.
-    pub nodes: Option<PendingNodes>,
+    pub nodes: Option<PendingNodeChange>,
 }
 
 /// A change of a Memcached cluster's nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PendingNodes {
+pub struct PendingNodeChange {
     /// The members to add, without nodes yet. Their endpoints are already in the endpoint table.
-    pub add: BTreeMap<MemberNumber, Member>,
+    pub add: BTreeMap<MemberNumber, ShardMember>,
     /// The members to remove.
     pub remove: Vec<MemberNumber>,
 }
@@ -126,7 +127,7 @@ impl PendingChanges {
 
 /// A one-time operation that a user requested, queued until it is executed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Order {
+pub enum CacheOperation {
     /// `RebootCacheCluster`: these members' engines restart.
     Reboot(ShardNumber, Vec<MemberNumber>),
     /// Fail this shard over, as a `TestFailover` call has requested.
@@ -149,7 +150,7 @@ pub enum Order {
 
 /// Whether a cache should be running or deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Desired {
+pub enum DesiredState {
     /// The cache's servers should run.
     Running,
     /// Take the final snapshot if one is named, then delete engines and data, and then the record.
@@ -163,23 +164,24 @@ impl Cache {
     /// Whether a change cannot end because an engine does not start. Calls that may repair it are then accepted.
     #[must_use]
     pub fn is_stuck(&self) -> bool {
-        matches!(self.status, Status::Modifying | Status::Rebooting) && self.status_detail.is_some()
+        matches!(self.status, CacheStatus::Modifying | CacheStatus::Rebooting)
+            && self.status_detail.is_some()
     }
 
     /// Records why the change that is under way, if any, cannot end.
     pub fn note_unstartable(&mut self, why: &str) {
-        if matches!(self.status, Status::Modifying | Status::Rebooting) {
+        if matches!(self.status, CacheStatus::Modifying | CacheStatus::Rebooting) {
             self.status_detail.get_or_insert_with(|| why.to_owned());
         }
     }
 
     /// Queues a snapshot, a change of primary or a removal of members. It overtakes the orders of a change that is stuck.
-    pub fn order(&mut self, order: Order) {
+    pub fn order(&mut self, order: CacheOperation) {
         if !self.is_stuck() {
             return self.orders.push(order);
         }
-        if let Order::Remove(shard, going) = &order {
-            let needs_one = |it: &Order| matches!(it, Order::MakePrimary(of, to) if of == shard && going.contains(to));
+        if let CacheOperation::Remove(shard, going) = &order {
+            let needs_one = |it: &CacheOperation| matches!(it, CacheOperation::MakePrimary(of, to) if of == shard && going.contains(to));
             self.orders.retain(|it| !needs_one(it));
         }
         self.orders.insert(0, order);

@@ -11,7 +11,7 @@ use quorate_control::Record;
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 #[serde(rename_all = "lowercase")]
-pub enum Engine {
+pub enum CacheEngine {
     /// `redis-server`.
     #[default]
     Redis,
@@ -21,26 +21,30 @@ pub enum Engine {
     Memcached,
 }
 
-impl Engine {
+impl CacheEngine {
     /// The engine's name in AWS's API.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
-            Engine::Redis => "redis",
-            Engine::Valkey => "valkey",
-            Engine::Memcached => "memcached",
+            CacheEngine::Redis => "redis",
+            CacheEngine::Valkey => "valkey",
+            CacheEngine::Memcached => "memcached",
         }
     }
 
     /// Parses a cache engine's name in AWS's API.
     #[must_use]
-    pub fn from_name(name: &str) -> Option<Engine> {
-        let all = [Engine::Redis, Engine::Valkey, Engine::Memcached];
+    pub fn from_name(name: &str) -> Option<CacheEngine> {
+        let all = [
+            CacheEngine::Redis,
+            CacheEngine::Valkey,
+            CacheEngine::Memcached,
+        ];
         all.into_iter().find(|engine| engine.as_str() == name)
     }
 }
 
-impl fmt::Display for Engine {
+impl fmt::Display for CacheEngine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
@@ -48,7 +52,7 @@ impl fmt::Display for Engine {
 
 /// The engines that one node offers. Id in the catalog: the node's id. Written by its agent at each start.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Host {
+pub struct HostEngineList {
     /// Engines found on the host, newest version first.
     pub engines: Vec<EngineVersion>,
     /// Whether the host has a program that can be a Sentinel (`redis-sentinel` or `valkey-sentinel`).
@@ -70,12 +74,12 @@ pub struct Host {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct EngineVersion {
     /// The cache engine: Redis, Valkey or Memcached.
-    pub engine: Engine,
+    pub engine: CacheEngine,
     /// The installed version of the cache engine, as in `7.0.15`.
     pub version: String,
 }
 
-impl Record for Host {
+impl Record for HostEngineList {
     const TABLE: &'static str = "elasticache/host";
     const VERSION: u32 = 1;
 }

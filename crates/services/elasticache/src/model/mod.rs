@@ -2,7 +2,6 @@
 //!
 //! Owns the record types and their versions. Must not know how they are reached or carried out.
 
-mod access;
 mod cache;
 mod event;
 mod host;
@@ -16,21 +15,30 @@ mod status;
 mod subnet_group;
 mod topology;
 mod transitions;
+mod users;
 
-pub use access::{User, UserGroup, UserStatus};
-pub use cache::{Cache, CacheKind, Desired, Order, PendingChanges, PendingNodes};
+pub use cache::{
+    Cache, CacheKind, CacheOperation, DesiredState, PendingChanges, PendingNodeChange,
+};
 pub use event::{Event, EventSource};
-pub use host::{Engine, EngineVersion, Host};
-pub use parameter_group::{ParameterGroup, ParametersApplied, settings_digest};
-pub use report::{EngineState, MemberReport, ReplicationLink, WATCH_KEY, WatchReport, Watched};
-pub use sentinel::{Sentinel, SentinelPasswords};
-pub use serverless::{GB_BYTES, Serverless, UsageLimit};
-pub use settings::{Auth, Durability, LogDelivery, LogDestination, Settings, TokenHash, Transit};
-pub use snapshot::{Snapshot, SnapshotSource, SnapshotStatus, Taker};
-pub use status::Status;
+pub use host::{CacheEngine, EngineVersion, HostEngineList};
+pub use parameter_group::{ParameterApplyState, ParameterGroup, settings_digest};
+pub use report::{
+    EngineState, MemberReport, ReplicationLink, SentinelCacheView, SentinelReport, WATCH_KEY,
+};
+pub use sentinel::{NodeSentinels, SentinelPasswords};
+pub use serverless::{GB_BYTES, ServerlessSettings, UsageLimit};
+pub use settings::{
+    CacheSettings, ClientAuth, Durability, LogDelivery, LogDestination, TokenHash,
+    TransitEncryption,
+};
+pub use snapshot::{ShardSnapshotAttempt, Snapshot, SnapshotSource, SnapshotStatus};
+pub use status::CacheStatus;
 pub use subnet_group::SubnetGroup;
 pub use topology::{
-    Coordinated, InSync, Member, MemberNumber, MemberState, Shard, ShardNumber, SlotRange, Topology,
+    CacheTopology, InSyncReplicas, MemberNumber, MemberState, PlannedSwitchover, Shard,
+    ShardMember, ShardNumber, SlotRange,
 };
+pub use users::{User, UserGroup, UserStatus};
 
 pub use quorate_wire::tags::Tag;

@@ -26,7 +26,7 @@ pub struct ParameterGroup {
 
 /// The status of applying a parameter group to one member's engine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ParametersApplied {
+pub struct ParameterApplyState {
     /// The [`settings_digest`] of the settings that the engine was last given.
     pub digest: String,
     /// Whether a setting takes effect only at the engine's next start.
@@ -40,17 +40,17 @@ pub struct ParametersApplied {
     pub users: Option<Revision>,
     /// The TLS mode of the proxy (front) before the engine. None without a front: the engine then listens as it was started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub front: Option<crate::model::Transit>,
+    pub front: Option<crate::model::TransitEncryption>,
     /// The version of a serverless cache's settings that the server has applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<u64>,
 }
 
-impl ParametersApplied {
+impl ParameterApplyState {
     /// Whether this is the state of an engine whose parameter group sets nothing.
     #[must_use]
     pub fn is_default(&self) -> bool {
-        *self == ParametersApplied::default()
+        *self == ParameterApplyState::default()
     }
 
     /// The cache node's `ParameterApplyStatus`. `wanted` is the digest of its parameter group's current settings.

@@ -85,9 +85,9 @@ impl MemberReport {
 
 /// The status that one host's Sentinels report for each cache that they monitor. Stored under `WATCH_KEY` among the host's reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WatchReport {
+pub struct SentinelReport {
     /// The Sentinels' view of each cache, by the cache's id.
-    pub caches: BTreeMap<String, Watched>,
+    pub caches: BTreeMap<String, SentinelCacheView>,
 }
 
 /// The key of the Sentinels' status among the reports that a host sends to the controller.
@@ -95,7 +95,7 @@ pub const WATCH_KEY: &str = "elasticache/sentinel";
 
 /// One Sentinel's view of one cache.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Watched {
+pub struct SentinelCacheView {
     /// The number of other Sentinels that this Sentinel knows to monitor the cache.
     pub others: u16,
     /// The number of replicas that the Sentinel knows and may promote.

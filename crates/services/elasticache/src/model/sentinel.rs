@@ -8,7 +8,7 @@ use quorate_control::Record;
 
 /// The Sentinels on one node. Id in the catalog: the node's id. Written by its agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sentinel {
+pub struct NodeSentinels {
     /// The address of the Sentinel for caches without transit encryption.
     pub plain: Option<SocketAddr>,
     /// The address of the Sentinel for caches with transit encryption.
@@ -17,7 +17,7 @@ pub struct Sentinel {
     pub client_password: String,
 }
 
-impl Sentinel {
+impl NodeSentinels {
     /// The address of the Sentinel for caches with, or without, transit encryption.
     #[must_use]
     pub fn place(&self, encrypted: bool) -> Option<SocketAddr> {
@@ -25,7 +25,7 @@ impl Sentinel {
     }
 }
 
-impl Record for Sentinel {
+impl Record for NodeSentinels {
     const TABLE: &'static str = "elasticache/sentinel";
     const VERSION: u32 = 1;
 }

@@ -7,7 +7,7 @@ pub const GB_BYTES: u64 = 1 << 30;
 
 /// A serverless cache is a replication group of three members, or one Memcached node, with these settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Serverless {
+pub struct ServerlessSettings {
     /// The serverless cache's limits on stored data in GB, `DataStorage`.
     pub storage_gb: UsageLimit,
     /// The serverless cache's limits on ECPUs per second, `ECPUPerSecond`.
@@ -36,7 +36,7 @@ impl UsageLimit {
     }
 }
 
-impl Serverless {
+impl ServerlessSettings {
     /// The serverless cache's minimum `DataStorage` in bytes, which it may always use; 0 if none is set.
     #[must_use]
     pub fn storage_bytes_min(&self) -> u64 {

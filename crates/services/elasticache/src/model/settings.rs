@@ -3,17 +3,17 @@
 use serde::{Deserialize, Serialize};
 
 use quorate_base::ZoneName;
-use quorate_wire::members::Others;
+use quorate_wire::parameters::ExtraParameters;
 
-use crate::model::{Engine, Serverless};
+use crate::model::{CacheEngine, ServerlessSettings};
 
 /// The settings in force (those that wait stand in `PendingChanges`).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settings {
+pub struct CacheSettings {
     /// `ReplicationGroupDescription`.
     pub description: String,
     /// The cache's engine: Redis, Valkey or Memcached.
-    pub engine: Engine,
+    pub engine: CacheEngine,
     /// The cache's engine version, as in `7.0.15`. It is one of the versions that hosts have installed.
     pub engine_version: String,
     /// The requested version, if `engine_version` substitutes for it. The API reports this one.
@@ -36,7 +36,7 @@ pub struct Settings {
     /// The port that the user requested. The endpoint's actual port may differ, and is in the endpoint's own record.
     pub port_asked: u16,
     /// How the cache's clients authenticate.
-    pub auth: Auth,
+    pub auth: ClientAuth,
     /// Whether the cache has in-transit encryption (TLS), `TransitEncryptionEnabled`.
     pub transit_encryption: bool,
     /// Whether clients may connect without TLS although in-transit encryption is enabled (`TransitEncryptionMode=preferred`).
@@ -72,14 +72,14 @@ pub struct Settings {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log_delivery: Vec<LogDelivery>,
     /// The cache's other stored request parameters, which have no field of their own here.
-    #[serde(default, skip_serializing_if = "Others::is_empty")]
-    pub others: Others,
+    #[serde(default, skip_serializing_if = "ExtraParameters::is_empty")]
+    pub others: ExtraParameters,
     /// Set for a serverless cache, which has no node type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub serverless: Option<Serverless>,
+    pub serverless: Option<ServerlessSettings>,
 }
 
-impl Settings {
+impl CacheSettings {
     /// Whether the API shows the cache, or the snapshot, as a serverless one.
     #[must_use]
     pub fn is_serverless(&self) -> bool {
@@ -100,18 +100,18 @@ impl Settings {
 
     /// The cache's in-transit encryption mode.
     #[must_use]
-    pub fn transit(&self) -> Transit {
+    pub fn transit(&self) -> TransitEncryption {
         match (self.transit_encryption, self.allows_plain) {
-            (false, _) => Transit::Off,
-            (true, true) => Transit::Preferred,
-            (true, false) => Transit::Required,
+            (false, _) => TransitEncryption::Off,
+            (true, true) => TransitEncryption::Preferred,
+            (true, false) => TransitEncryption::Required,
         }
     }
 
     /// Sets the cache's in-transit encryption mode.
-    pub fn set_transit(&mut self, transit: Transit) {
-        self.transit_encryption = transit != Transit::Off;
-        self.allows_plain = transit == Transit::Preferred;
+    pub fn set_transit(&mut self, transit: TransitEncryption) {
+        self.transit_encryption = transit != TransitEncryption::Off;
+        self.allows_plain = transit == TransitEncryption::Preferred;
     }
 
     /// The cache's `Durability` if that is `Sync` or `Async`; none for a cache that is not durable.
@@ -124,7 +124,7 @@ impl Settings {
 /// `TransitEncryptionEnabled` and `TransitEncryptionMode` together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Transit {
+pub enum TransitEncryption {
     /// The cache does not use TLS.
     Off,
     /// Clients may connect with or without TLS. Members use TLS for new connections to each other.
@@ -133,14 +133,14 @@ pub enum Transit {
     Required,
 }
 
-impl Transit {
+impl TransitEncryption {
     /// The API's `TransitEncryptionMode`; none if in-transit encryption is off.
     #[must_use]
     pub fn mode(self) -> Option<&'static str> {
         match self {
-            Transit::Off => None,
-            Transit::Preferred => Some("preferred"),
-            Transit::Required => Some("required"),
+            TransitEncryption::Off => None,
+            TransitEncryption::Preferred => Some("preferred"),
+            TransitEncryption::Required => Some("required"),
         }
     }
 }
@@ -203,7 +203,7 @@ pub enum LogDestination {
 
 /// The authentication of clients.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Auth {
+pub enum ClientAuth {
     /// No authentication: everybody who reaches the endpoint gets in.
     #[default]
     None,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::Record;
 
-use crate::model::{CacheKind, MemberNumber, Settings, ShardNumber, SlotRange, Tag};
+use crate::model::{CacheKind, CacheSettings, MemberNumber, ShardNumber, SlotRange, Tag};
 
 /// A snapshot. Id in the catalog: its name, in lower case. Its bytes are in the archive, under
 /// `elasticache/snapshot/RESOURCE-ID/NAME/MILLIS/SHARD-ATTEMPT.rdb`: no object's name is used twice, also when a later
@@ -21,7 +21,7 @@ pub struct Snapshot {
     /// The kind of the source cache.
     pub kind: CacheKind,
     /// The cache's settings at the time.
-    pub settings: Settings,
+    pub settings: CacheSettings,
     /// The name of the cache snapshot that this one was copied from, if it is a copy.
     pub copied_from: Option<String>,
     /// Whether the snapshot is manual or automated.
@@ -33,7 +33,7 @@ pub struct Snapshot {
     /// For each shard: its number, its slots, the name of its RDB file in the archive, and that file's size in bytes.
     pub shards: Vec<(ShardNumber, Vec<SlotRange>, String, u64)>,
     /// The current attempt for each shard that is not in `shards` yet, while the snapshot is being taken.
-    pub takers: BTreeMap<ShardNumber, Taker>,
+    pub takers: BTreeMap<ShardNumber, ShardSnapshotAttempt>,
     /// Tags.
     pub tags: Vec<Tag>,
     /// The cache cluster that the snapshot was taken from, and its zone; none if the cache has several shards.
@@ -52,7 +52,7 @@ pub struct Snapshot {
 
 /// An attempt to snapshot one shard, and the cache node that is assigned to make it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Taker {
+pub struct ShardSnapshotAttempt {
     /// The cache node that takes the snapshot; none between a failed attempt and the next.
     pub member: Option<MemberNumber>,
     /// The number of the attempt at the shard's snapshot, from 1.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// `Status` of a replication group and `CacheClusterStatus`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Status {
+pub enum CacheStatus {
     /// The cache's nodes are being placed on hosts and started.
     Creating,
     /// The cache serves clients, and no operation is in progress.
@@ -24,17 +24,17 @@ pub enum Status {
     RestoreFailed,
 }
 
-impl Status {
+impl CacheStatus {
     /// The status string of a replication group.
     #[must_use]
     pub fn of_group(self) -> &'static str {
         match self {
-            Status::Creating => "creating",
-            Status::Available => "available",
-            Status::Modifying | Status::Rebooting => "modifying",
-            Status::Snapshotting => "snapshotting",
-            Status::Deleting => "deleting",
-            Status::CreateFailed | Status::RestoreFailed => "create-failed",
+            CacheStatus::Creating => "creating",
+            CacheStatus::Available => "available",
+            CacheStatus::Modifying | CacheStatus::Rebooting => "modifying",
+            CacheStatus::Snapshotting => "snapshotting",
+            CacheStatus::Deleting => "deleting",
+            CacheStatus::CreateFailed | CacheStatus::RestoreFailed => "create-failed",
         }
     }
 
@@ -42,7 +42,7 @@ impl Status {
     #[must_use]
     pub fn of_serverless(self) -> &'static str {
         match self {
-            Status::Snapshotting => "available",
+            CacheStatus::Snapshotting => "available",
             other => other.of_group(),
         }
     }
@@ -51,9 +51,9 @@ impl Status {
     #[must_use]
     pub fn of_cluster(self) -> &'static str {
         match self {
-            Status::Rebooting => "rebooting cluster nodes",
-            Status::RestoreFailed => "restore-failed",
-            Status::CreateFailed => "incompatible-network",
+            CacheStatus::Rebooting => "rebooting cluster nodes",
+            CacheStatus::RestoreFailed => "restore-failed",
+            CacheStatus::CreateFailed => "incompatible-network",
             other => other.of_group(),
         }
     }

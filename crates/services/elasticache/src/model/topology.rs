@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{Epoch, NodeId, UnixMillis, ZoneName};
 use quorate_control::EndpointAddress;
 
-use crate::model::{ParametersApplied, Tag};
+use crate::model::{ParameterApplyState, Tag};
 
 /// A shard's number, from 1: `0001` at the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -28,7 +28,7 @@ pub struct MemberNumber(pub u16);
 
 /// A cache's shards.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Topology {
+pub struct CacheTopology {
     /// The shards by number. A Memcached cluster has one.
     pub shards: BTreeMap<ShardNumber, Shard>,
 }
@@ -39,7 +39,7 @@ pub struct Shard {
     /// The hash slots that the shard serves, in cluster mode.
     pub slots: Vec<SlotRange>,
     /// The shard's members, by number.
-    pub members: BTreeMap<MemberNumber, Member>,
+    pub members: BTreeMap<MemberNumber, ShardMember>,
     /// The member that takes writes: the first one, from creation on; always none for Memcached.
     pub primary: Option<MemberNumber>,
     /// The shard's failover epoch. It starts at 1, and is incremented with each change of primary.
@@ -50,7 +50,7 @@ pub struct Shard {
     /// The highest number that a node of this shard has been given.
     pub last_member: u16,
     /// The lossless switchover in progress, if any.
-    pub coordinated: Option<Coordinated>,
+    pub coordinated: Option<PlannedSwitchover>,
     /// In cluster mode: the replica that is to become primary without an election, because too many primaries are down for a
     /// quorum.
     #[serde(default)]
@@ -59,8 +59,8 @@ pub struct Shard {
     #[serde(default)]
     pub slots_wanted: Option<Vec<SlotRange>>,
     /// Of a durable cache: the replicas that may be promoted.
-    #[serde(default, skip_serializing_if = "InSync::is_unused")]
-    pub in_sync: InSync,
+    #[serde(default, skip_serializing_if = "InSyncReplicas::is_unused")]
+    pub in_sync: InSyncReplicas,
     /// When its primary last started with less than it had, and so replaced its replicas' data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_at: Option<UnixMillis>,
@@ -69,7 +69,7 @@ pub struct Shard {
 /// The replicas whose acknowledgements a durable shard's primary waits for. The primary adds a replica only after it has begun to
 /// wait for it, and removes one before it stops waiting.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct InSync {
+pub struct InSyncReplicas {
     /// The in-sync replicas, each of which has every acknowledged write.
     pub replicas: BTreeSet<MemberNumber>,
     /// Incremented each time the primary updates this record, so that an update with an unknown outcome cannot take effect after
@@ -77,15 +77,15 @@ pub struct InSync {
     pub version: u64,
 }
 
-impl InSync {
+impl InSyncReplicas {
     fn is_unused(&self) -> bool {
-        *self == InSync::default()
+        *self == InSyncReplicas::default()
     }
 }
 
 /// A lossless switchover: the Sentinels stop monitoring, then the primary hands over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Coordinated {
+pub struct PlannedSwitchover {
     /// The member that is to become the primary.
     pub to: MemberNumber,
     /// The nodes whose Sentinels have stopped monitoring the shard.
@@ -108,7 +108,7 @@ pub struct SlotRange {
 
 /// One engine process on one node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Member {
+pub struct ShardMember {
     /// The cache cluster's identifier, where a user chose one (`CreateCacheCluster` into a group); else it is made of the
     /// numbers.
     pub cluster_id: Option<String>,
@@ -134,8 +134,8 @@ pub struct Member {
     /// When the controller placed this cache node on its host, or the node's state last changed.
     pub since: UnixMillis,
     /// The status of applying the cache's parameter group to this node's server.
-    #[serde(default, skip_serializing_if = "ParametersApplied::is_default")]
-    pub parameters: ParametersApplied,
+    #[serde(default, skip_serializing_if = "ParameterApplyState::is_default")]
+    pub parameters: ParameterApplyState,
     /// This node's own tags as a cache cluster, once they differ from its replication group's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tags: Option<Vec<Tag>>,
@@ -155,15 +155,15 @@ pub enum MemberState {
     Failed,
 }
 
-impl Member {
+impl ShardMember {
     /// Creates the record of a newly requested cache node, which has an endpoint but no host yet.
     #[must_use]
     pub fn requested(
         endpoint: EndpointAddress,
         zone_asked: Option<ZoneName>,
         now: UnixMillis,
-    ) -> Member {
-        Member {
+    ) -> ShardMember {
+        ShardMember {
             cluster_id: None,
             node: None,
             zone_asked,
@@ -175,7 +175,7 @@ impl Member {
             restarts: 0,
             started: 0,
             since: now,
-            parameters: ParametersApplied::default(),
+            parameters: ParameterApplyState::default(),
             tags: None,
         }
     }
@@ -205,7 +205,7 @@ impl Member {
 impl Shard {
     /// The shard's primary node.
     #[must_use]
-    pub fn primary_member(&self) -> Option<&Member> {
+    pub fn primary_member(&self) -> Option<&ShardMember> {
         self.members.get(&self.primary?)
     }
 
@@ -216,7 +216,7 @@ impl Shard {
     }
 
     /// The members that are not the primary.
-    pub fn replicas(&self) -> impl Iterator<Item = (MemberNumber, &Member)> {
+    pub fn replicas(&self) -> impl Iterator<Item = (MemberNumber, &ShardMember)> {
         let members = self
             .members
             .iter()
@@ -227,7 +227,7 @@ impl Shard {
     /// The shard's member whose cache server listens at this address.
     #[must_use]
     pub fn member_at(&self, address: SocketAddr) -> Option<MemberNumber> {
-        let at = |member: &Member| member.address == Some(address);
+        let at = |member: &ShardMember| member.address == Some(address);
         let found = self.members.iter().find(|(_, member)| at(member));
         found.map(|(number, _)| *number)
     }

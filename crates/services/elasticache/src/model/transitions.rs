@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use quorate_base::{NodeId, UnixMillis};
 
-use crate::model::topology::{Coordinated, Member, MemberNumber, MemberState, Shard};
+use crate::model::topology::{MemberNumber, MemberState, PlannedSwitchover, Shard, ShardMember};
 
 impl Shard {
     /// Records the result of a Sentinel or Redis Cluster election in the shard, and returns the previous primary. Does nothing if
@@ -16,19 +16,19 @@ impl Shard {
     /// ends it.
     pub fn follow_election(
         &mut self,
-        leader: MemberNumber,
+        winner: MemberNumber,
         config_epoch: u64,
         of_cluster: bool,
     ) -> Option<MemberNumber> {
         if config_epoch <= self.elected || (self.coordinated.is_some() && !of_cluster) {
             return None;
         }
-        let old = self.primary.filter(|old| *old != leader)?;
-        if !self.members.contains_key(&leader) {
+        let old = self.primary.filter(|old| *old != winner)?;
+        if !self.members.contains_key(&winner) {
             return None;
         }
         self.elected = config_epoch;
-        self.lead(leader);
+        self.make_primary(winner);
         self.coordinated = None;
         self.takeover = None;
         Some(old)
@@ -36,15 +36,15 @@ impl Shard {
 
     /// Makes this node the shard's primary where no election was possible. Returns the planned switchover that this cancels, if
     /// any.
-    pub fn succeed(&mut self, to: MemberNumber) -> Option<Coordinated> {
-        self.lead_unelected(to);
+    pub fn succeed(&mut self, to: MemberNumber) -> Option<PlannedSwitchover> {
+        self.promote_unelected(to);
         self.coordinated.take()
     }
 
     /// Requests a lossless switchover that makes the member `to` the shard's primary, unless a switchover is in progress.
-    pub fn ask_to_lead(&mut self, to: MemberNumber, is_test: bool, now: UnixMillis) {
+    pub fn request_switchover(&mut self, to: MemberNumber, is_test: bool, now: UnixMillis) {
         if self.primary != Some(to) && self.coordinated.is_none() {
-            self.coordinated = Some(Coordinated {
+            self.coordinated = Some(PlannedSwitchover {
                 to,
                 released: BTreeSet::new(),
                 since: now,
@@ -55,24 +55,24 @@ impl Shard {
 
     /// Ends the shard's planned switchover to the member `to`, if it is in progress. With `handed_over`, that member becomes the
     /// primary.
-    pub fn end_coordinated(&mut self, to: MemberNumber, handed_over: bool) {
+    pub fn end_switchover(&mut self, to: MemberNumber, handed_over: bool) {
         if self.coordinated.as_ref().map(|c| c.to) != Some(to) {
             return;
         }
         self.coordinated = None;
         if handed_over {
-            self.lead_unelected(to);
+            self.promote_unelected(to);
         }
     }
 
     /// Promotes a member, and raises the epoch as an election would. Otherwise a partitioned Sentinel, which follows the highest
     /// epoch, would undo the promotion.
-    fn lead_unelected(&mut self, to: MemberNumber) {
-        self.lead(to);
+    fn promote_unelected(&mut self, to: MemberNumber) {
+        self.make_primary(to);
         self.elected += 1;
     }
 
-    fn lead(&mut self, to: MemberNumber) {
+    fn make_primary(&mut self, to: MemberNumber) {
         self.primary = Some(to);
         self.epoch = self.epoch.next();
         self.in_sync.replicas.clear();
@@ -80,7 +80,7 @@ impl Shard {
 
     /// Records the in-sync replicas, whose acknowledgements the primary waits for. Refuses once a replica is designated to take
     /// over, as that one must have all writes.
-    pub fn wait_for(&mut self, replicas: &BTreeSet<MemberNumber>) -> bool {
+    pub fn set_in_sync_replicas(&mut self, replicas: &BTreeSet<MemberNumber>) -> bool {
         if self.takeover.is_some() {
             return false;
         }
@@ -102,7 +102,7 @@ impl Shard {
     /// Lets a member lead with what it has, because the operator has accepted the loss of what only others have.
     pub fn continue_from(&mut self, number: MemberNumber) {
         if self.primary != Some(number) {
-            self.lead_unelected(number);
+            self.promote_unelected(number);
         }
         (self.takeover, self.coordinated) = (None, None);
         self.in_sync.replicas.clear();
@@ -110,7 +110,7 @@ impl Shard {
     }
 
     /// Marks members as leaving. Returns whether any was not already.
-    pub fn dismiss(
+    pub fn mark_leaving(
         &mut self,
         going: impl IntoIterator<Item = MemberNumber>,
         now: UnixMillis,
@@ -129,7 +129,7 @@ impl Shard {
     }
 }
 
-impl Member {
+impl ShardMember {
     /// Moves the cache's member to another Quorate node, where it starts without data.
     pub fn place_anew(&mut self, node: NodeId, now: UnixMillis) {
         self.node = Some(node);
@@ -171,7 +171,7 @@ mod tests {
     #[test]
     fn an_election_is_followed_once_and_only_when_it_names_another_member() {
         let mut shard = shard(3);
-        let mut says = |leader, epoch| shard.follow_election(MemberNumber(leader), epoch, false);
+        let mut says = |winner, epoch| shard.follow_election(MemberNumber(winner), epoch, false);
         assert_eq!(says(1, 1), None);
         assert_eq!(says(9, 1), None);
         assert_eq!(says(2, 1), Some(MemberNumber(1)));
@@ -184,7 +184,7 @@ mod tests {
     fn a_change_without_loss_is_ended_by_a_clusters_election_and_by_no_sentinels() {
         let mut shard = shard(2);
         let to = MemberNumber(2);
-        shard.ask_to_lead(to, false, NOW);
+        shard.request_switchover(to, false, NOW);
         shard.takeover = Some(to);
         assert_eq!(shard.follow_election(to, 7, false), None);
         assert!(shard.follow_election(to, 7, true).is_some());
@@ -195,17 +195,17 @@ mod tests {
     fn a_change_without_loss_that_failed_leaves_the_primary_and_another_one_is_not_ended() {
         let mut shard = shard(3);
         let to = MemberNumber(2);
-        shard.ask_to_lead(to, false, NOW);
-        shard.ask_to_lead(MemberNumber(3), false, NOW);
-        shard.end_coordinated(MemberNumber(3), true);
+        shard.request_switchover(to, false, NOW);
+        shard.request_switchover(MemberNumber(3), false, NOW);
+        shard.end_switchover(MemberNumber(3), true);
         assert_eq!(shard.coordinated.as_ref().map(|c| c.to), Some(to));
-        shard.end_coordinated(to, false);
+        shard.end_switchover(to, false);
         assert_eq!(
             (shard.primary, shard.epoch, shard.elected),
             (Some(MemberNumber(1)), Epoch(1), 0)
         );
-        shard.ask_to_lead(to, false, NOW);
-        shard.end_coordinated(to, true);
+        shard.request_switchover(to, false, NOW);
+        shard.end_switchover(to, true);
         let now = (shard.primary, shard.epoch, shard.elected);
         assert_eq!(now, (Some(to), Epoch(2), 1));
     }
@@ -213,10 +213,10 @@ mod tests {
     #[test]
     fn who_succeeds_unelected_ends_the_change_that_was_under_way() {
         let mut shard = shard(3);
-        shard.ask_to_lead(MemberNumber(1), false, NOW);
+        shard.request_switchover(MemberNumber(1), false, NOW);
         assert_eq!(shard.coordinated, None, "it leads already");
         let to = MemberNumber(2);
-        shard.ask_to_lead(to, false, NOW);
+        shard.request_switchover(to, false, NOW);
         let ended = shard.succeed(MemberNumber(3));
         assert_eq!(ended.map(|change| change.to), Some(to));
         assert_eq!(shard.coordinated, None);

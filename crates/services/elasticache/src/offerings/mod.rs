@@ -4,18 +4,20 @@
 //! API answers from.
 
 mod commands;
-mod effective;
+mod engine_config;
 mod families;
 mod node_types;
 mod parameters;
 
 pub use commands::{blocked_commands, is_command};
-pub use effective::{
-    Directive, effective_parameters, parameters_without_effect, serverless_parameters,
+pub use engine_config::{
+    ConfigDirective, effective_parameters, parameters_without_effect, serverless_parameters,
 };
 pub use families::{
-    AWS_FAMILIES, aws_version, default_group, engine_of_family, family_of, family_of_any_version,
-    reads_data_of, stands_for, version_asked, version_key,
+    AWS_FAMILIES, aws_version, can_substitute_for, default_group, engine_of_family, family_of,
+    family_of_any_version, reads_data_of, version_asked, version_key,
 };
 pub use node_types::{NodeType, find_node_type, has_data_tiering, node_types};
-pub use parameters::{ChangeType, Parameter, ParameterKind, find_parameter, parameters_of};
+pub use parameters::{
+    ChangeType, ParameterDefinition, ParameterKind, find_parameter, parameters_of,
+};

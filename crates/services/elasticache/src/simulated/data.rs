@@ -1,7 +1,7 @@
 //! A model of the engines' data and of its replication.
 
 use quorate_base::Epoch;
-use quorate_engines::redis::ServerInfo;
+use quorate_engines::redis::RedisServerInfo;
 
 use crate::decide::fixture;
 use crate::model::{EngineState, MemberReport, ReplicationLink};
@@ -10,7 +10,7 @@ pub(super) const MEMBERS: usize = 3;
 
 /// A model engine's data and replication state.
 #[derive(Debug, Clone)]
-pub(super) struct Data {
+pub(super) struct SimulatedEngineData {
     pub(super) runs: bool,
     /// The ids of the writes that the simulated server has in memory.
     pub(super) log: Vec<u32>,
@@ -31,16 +31,16 @@ pub(super) struct Data {
     copying: Option<u64>,
 }
 
-impl AsMut<Data> for Data {
-    fn as_mut(&mut self) -> &mut Data {
+impl AsMut<SimulatedEngineData> for SimulatedEngineData {
+    fn as_mut(&mut self) -> &mut SimulatedEngineData {
         self
     }
 }
 
-impl Data {
+impl SimulatedEngineData {
     /// The state of a running engine with complete data.
-    pub(super) fn new(follows: Option<usize>) -> Data {
-        Data {
+    pub(super) fn new(follows: Option<usize>) -> SimulatedEngineData {
+        SimulatedEngineData {
             runs: true,
             log: Vec::new(),
             disk: Vec::new(),
@@ -55,12 +55,12 @@ impl Data {
     }
 
     /// The state of a simulated server that is stopped and has lost its data.
-    pub(super) fn lost() -> Data {
-        Data {
+    pub(super) fn lost() -> SimulatedEngineData {
+        SimulatedEngineData {
             runs: false,
             linked: false,
             whole_since: None,
-            ..Data::new(None)
+            ..SimulatedEngineData::new(None)
         }
     }
 
@@ -118,8 +118,8 @@ impl Data {
     }
 
     /// The answer to `INFO`.
-    pub(super) fn info(&self) -> ServerInfo {
-        ServerInfo::parse(&match self.follows {
+    pub(super) fn info(&self) -> RedisServerInfo {
+        RedisServerInfo::parse(&match self.follows {
             None => String::from("role:master\n"),
             Some(primary) => format!(
                 "role:slave\nmaster_host:{}\nmaster_port:{}\nmaster_link_status:{}\nmaster_sync_in_progress:{}\n",
@@ -139,7 +139,7 @@ pub(super) fn number(member: usize) -> u16 {
 
 /// Starts or advances the replicas' full syncs.
 pub(super) fn replicate(
-    all: &mut [impl AsMut<Data>],
+    all: &mut [impl AsMut<SimulatedEngineData>],
     reached: [bool; MEMBERS],
     copy_steps: u64,
     now: u64,
@@ -179,10 +179,15 @@ pub(super) fn replicate(
     }
 }
 
-/// Applies a write at `leader` and its replicas. Returns whether any replica got it.
-pub(super) fn write(all: &mut [impl AsMut<Data>], leader: usize, write: u32, now: u64) -> bool {
+/// Applies a write at `primary` and its replicas. Returns whether any replica got it.
+pub(super) fn write(
+    all: &mut [impl AsMut<SimulatedEngineData>],
+    primary: usize,
+    write: u32,
+    now: u64,
+) -> bool {
     let mut has = [false; MEMBERS];
-    has[leader] = true;
+    has[primary] = true;
     // Repeat once per member, because replication may be chained.
     for _ in 0..MEMBERS {
         for (member, server) in all.iter_mut().enumerate() {
@@ -194,8 +199,8 @@ pub(super) fn write(all: &mut [impl AsMut<Data>], leader: usize, write: u32, now
     for server in all.iter_mut().zip(has).filter(|(_, has)| *has) {
         let data = server.0.as_mut();
         data.log.push(write);
-        copies += u32::from(data.linked && data.follows == Some(leader));
+        copies += u32::from(data.linked && data.follows == Some(primary));
     }
-    all[leader].as_mut().whole_since.get_or_insert(now);
+    all[primary].as_mut().whole_since.get_or_insert(now);
     copies > 0
 }

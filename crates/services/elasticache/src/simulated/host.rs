@@ -5,7 +5,7 @@ use rand::rngs::StdRng;
 
 /// The power and network state of one simulated host.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Host {
+pub(super) struct SimulatedHost {
     /// The simulation step at which the host has power again.
     off_until: Option<u64>,
     /// The simulation step at which the host's network is connected again.
@@ -16,7 +16,7 @@ pub(super) struct Host {
 
 /// A fault that is injected into a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fault {
+pub(super) enum InjectedFault {
     Unplugged,
     PowerLost,
     EngineKilled,
@@ -24,14 +24,17 @@ pub(super) enum Fault {
     StoppedInOrder,
 }
 
-impl Fault {
+impl InjectedFault {
     /// Whether this fault stops every process on the host.
     pub(super) fn ends_all(self) -> bool {
-        matches!(self, Fault::PowerLost | Fault::StoppedInOrder)
+        matches!(
+            self,
+            InjectedFault::PowerLost | InjectedFault::StoppedInOrder
+        )
     }
 }
 
-impl Host {
+impl SimulatedHost {
     pub(super) fn has_power(&self) -> bool {
         self.off_until.is_none() && !self.lost
     }
@@ -48,21 +51,21 @@ impl Host {
         self.has_power() && self.unplugged_until.is_none()
     }
 
-    pub(super) fn suffer(&mut self, now: u64, rng: &mut StdRng) -> Fault {
+    pub(super) fn suffer(&mut self, now: u64, rng: &mut StdRng) -> InjectedFault {
         let until = now + rng.random_range(3..250);
         match rng.random_range(0..4) {
             0 => {
                 self.unplugged_until = Some(until);
-                Fault::Unplugged
+                InjectedFault::Unplugged
             }
             1 => {
                 self.off_until = Some(until);
-                Fault::PowerLost
+                InjectedFault::PowerLost
             }
-            2 => Fault::EngineKilled,
+            2 => InjectedFault::EngineKilled,
             _ => {
                 self.off_until = Some(now + rng.random_range(3..30));
-                Fault::StoppedInOrder
+                InjectedFault::StoppedInOrder
             }
         }
     }

@@ -7,9 +7,9 @@ mod cluster;
 mod data;
 mod group;
 mod host;
-mod world;
+mod runner;
 
-use world::RunResult;
+use runner::SimulationResult;
 
 /// The number of random seeds that a test run simulates by default.
 const SEEDS: u64 = 200;
@@ -23,7 +23,7 @@ fn number(name: &str) -> Option<u64> {
 /// Runs the simulation for many seeds, and returns how many changes of primary there were without an election.
 ///
 /// `SEED=n cargo test -p quorate-elasticache confirmed -- --nocapture` prints one seed's trace; `SEEDS=n` runs more.
-fn keeps_its_promises(run: impl Fn(u64) -> RunResult) -> u64 {
+fn keeps_its_promises(run: impl Fn(u64) -> SimulationResult) -> u64 {
     let mut confirmed = 0;
     let mut changes = 0;
     let mut unelected = 0;
@@ -48,18 +48,22 @@ fn keeps_its_promises(run: impl Fn(u64) -> RunResult) -> u64 {
     unelected
 }
 
-fn is_seen(run: impl Fn(u64) -> RunResult) -> bool {
+fn is_seen(run: impl Fn(u64) -> SimulationResult) -> bool {
     (0..BROKEN_SEEDS_MAX).any(|seed| run(seed).breach.is_some())
 }
 
 #[test]
 fn a_clusters_confirmed_writes_survive_in_every_seed() {
-    keeps_its_promises(|seed| cluster::Region::run(seed, cluster::Broken::Nothing));
+    keeps_its_promises(|seed| {
+        cluster::ClusterModeSimulation::run(seed, cluster::InjectedClusterBug::Nothing)
+    });
 }
 
 #[test]
 fn a_groups_confirmed_writes_survive_in_every_seed() {
-    let unelected = keeps_its_promises(|seed| group::Region::run(seed, group::Broken::Nothing));
+    let unelected = keeps_its_promises(|seed| {
+        group::SentinelGroupSimulation::run(seed, group::InjectedSentinelBug::Nothing)
+    });
     assert!(
         number("SEED").is_some() || unelected > number("SEEDS").unwrap_or(SEEDS),
         "{unelected} changes without an election are no test"
@@ -69,9 +73,12 @@ fn a_groups_confirmed_writes_survive_in_every_seed() {
 #[test]
 #[ignore = "slow"]
 fn a_rule_that_a_cluster_breaks_is_seen() {
-    for broken in [cluster::Broken::StartsAtOnce, cluster::Broken::Forgets] {
+    for broken in [
+        cluster::InjectedClusterBug::StartsAtOnce,
+        cluster::InjectedClusterBug::Forgets,
+    ] {
         assert!(
-            is_seen(|seed| cluster::Region::run(seed, broken)),
+            is_seen(|seed| cluster::ClusterModeSimulation::run(seed, broken)),
             "{broken:?}"
         );
     }
@@ -80,9 +87,12 @@ fn a_rule_that_a_cluster_breaks_is_seen() {
 #[test]
 #[ignore = "slow"]
 fn a_rule_that_a_group_breaks_is_seen() {
-    for broken in [group::Broken::StartsAtOnce, group::Broken::PromotesAnybody] {
+    for broken in [
+        group::InjectedSentinelBug::StartsAtOnce,
+        group::InjectedSentinelBug::PromotesAnybody,
+    ] {
         assert!(
-            is_seen(|seed| group::Region::run(seed, broken)),
+            is_seen(|seed| group::SentinelGroupSimulation::run(seed, broken)),
             "{broken:?}"
         );
     }

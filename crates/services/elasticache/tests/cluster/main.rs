@@ -14,11 +14,11 @@ use libtest_mimic::{Arguments, Trial};
 use quorate_base::Epoch;
 use quorate_elasticache::decide::slots::slots_of;
 use quorate_elasticache::model::{
-    Cache, Desired, Event, MemberNumber, MemberState, Order, ShardNumber, Status,
+    Cache, CacheOperation, CacheStatus, DesiredState, Event, MemberNumber, MemberState, ShardNumber,
 };
 
 use client::ClusterClient;
-use region::{Region, record};
+use region::{ClusterTestRegion, record};
 use resharding::{
     add_shard, shards_come_and_go_under_writes, slots_go_on_moving_when_primaries_die,
     slots_that_came_back_are_moved_with_their_keys,
@@ -30,7 +30,7 @@ const FIRST: ShardNumber = ShardNumber(1);
 fn main() -> ExitCode {
     let mut args = std::env::args_os().skip(1);
     if args.next().is_some_and(|arg| arg == "guard") {
-        return quorate_engines::guard::main(args);
+        return quorate_engines::supervisor::main(args);
     }
     // The agents' log is printed with a failed test.
     tracing_subscriber::fmt()
@@ -76,7 +76,7 @@ fn cli(at: SocketAddr, args: &[&str]) -> String {
 }
 
 fn is_available(cache: &Cache) -> bool {
-    cache.status == Status::Available
+    cache.status == CacheStatus::Available
 }
 
 fn slot_counts(cache: &Cache) -> Vec<usize> {
@@ -84,8 +84,8 @@ fn slot_counts(cache: &Cache) -> Vec<usize> {
     shards.map(|shard| slots_of(&shard.slots).len()).collect()
 }
 
-async fn formed(shards: u16, tls: bool) -> Region {
-    let region = Region::start().await;
+async fn formed(shards: u16, tls: bool) -> ClusterTestRegion {
+    let region = ClusterTestRegion::start().await;
     region.put(&record(shards, 1, tls)).await;
     let took = region.until("the cluster has formed", is_available).await;
     println!("{shards} shards formed in {} ms", took.as_millis());
@@ -93,7 +93,11 @@ async fn formed(shards: u16, tls: bool) -> Region {
 }
 
 /// Kills a shard's primary under a client that writes to it, and waits until another member leads and clients are served.
-async fn kill_and_wait(region: &Region, number: ShardNumber, client: &mut ClusterClient) {
+async fn kill_and_wait(
+    region: &ClusterTestRegion,
+    number: ShardNumber,
+    client: &mut ClusterClient,
+) {
     let before = region.shard(number);
     let old = before.primary.unwrap();
     let key = client.key_of(number.0, &before).await;
@@ -154,7 +158,7 @@ async fn three_shards_form_and_elect() {
     members_restart_and_replicas_come_and_go(&region).await;
     region
         .change(|cache| {
-            cache.desired = Desired::Deleted {
+            cache.desired = DesiredState::Deleted {
                 final_snapshot: None,
             }
         })
@@ -163,18 +167,18 @@ async fn three_shards_form_and_elect() {
     region.stop().await;
 }
 
-async fn members_restart_and_replicas_come_and_go(region: &Region) {
+async fn members_restart_and_replicas_come_and_go(region: &ClusterTestRegion) {
     region.until("it is well", is_available).await;
     region
         .change(|cache| {
             let primary = cache.topology.shards[&FIRST].primary.unwrap();
             let other = MemberNumber(3 - primary.0);
             cache.orders = vec![
-                Order::Reboot(FIRST, vec![other]),
-                Order::MakePrimary(FIRST, other),
-                Order::Reboot(FIRST, vec![primary]),
+                CacheOperation::Reboot(FIRST, vec![other]),
+                CacheOperation::MakePrimary(FIRST, other),
+                CacheOperation::Reboot(FIRST, vec![primary]),
             ];
-            cache.status = Status::Rebooting;
+            cache.status = CacheStatus::Rebooting;
         })
         .await;
     region.until("both have restarted", is_available).await;
@@ -192,7 +196,7 @@ async fn members_restart_and_replicas_come_and_go(region: &Region) {
             replaced.address = None;
             replaced.started = 0;
             shard.members.insert(victim, replaced);
-            cache.status = Status::Modifying;
+            cache.status = CacheStatus::Modifying;
         })
         .await;
     region.until("a replica was made anew", is_available).await;
@@ -217,8 +221,8 @@ async fn two_shards_are_taken_over_and_handed_over() {
     let before = region.shard(FIRST);
     region
         .change(|cache| {
-            cache.orders.push(Order::TestFailover(FIRST));
-            cache.status = Status::Modifying;
+            cache.orders.push(CacheOperation::TestFailover(FIRST));
+            cache.status = CacheStatus::Modifying;
         })
         .await;
     region
@@ -287,11 +291,11 @@ async fn a_takeover_leaves_the_lost_primarys_epoch_behind() {
 /// A replica with complete data is promoted after its primary crashes, without cluster mode and with no Sentinel running. The
 /// primary would otherwise restart with possibly incomplete data.
 async fn a_replica_that_lacks_nothing_leads_where_no_sentinel_can_elect() {
-    let region = Region::start().await;
+    let region = ClusterTestRegion::start().await;
     let mut group = record(1, 1, false);
     group.settings.cluster_mode = false;
     region.put(&group).await;
-    let follows = |report: &region::Reports| {
+    let follows = |report: &region::AgentReports| {
         let report = report.of(FIRST, MemberNumber(2));
         report.is_some_and(|r| r.is_whole && r.link.is_some_and(|link| link.up))
     };

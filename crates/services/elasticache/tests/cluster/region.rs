@@ -9,18 +9,19 @@ use std::time::{Duration, Instant};
 
 use quorate_base::{Epoch, NodeId, RegionName, UnixMillis};
 use quorate_control::{
-    Catalog, CatalogError, Controller, Lease, LeaseConfig, Observations, Roster, Session, Sessions,
-    Txn,
+    Catalog, CatalogError, Controller, Lease, LeaseConfig, NodeRoster, NodeSession, NodeSessions,
+    NodeStatusReports, Txn,
 };
-use quorate_elasticache::agent::{AgentConfig, AgentHost, Installs, run_agent};
+use quorate_elasticache::agent::{AgentConfig, AgentHost, InstalledEngines, run_agent};
 use quorate_elasticache::controller::{CacheController, ControllerConfig};
 use quorate_elasticache::decide::slots::decide_slots;
 use quorate_elasticache::model::{
-    Auth, Cache, CacheKind, Desired, Engine, Host, Member, MemberNumber, MemberReport,
-    PendingChanges, Settings, Shard, ShardNumber, SlotRange, Status, Topology,
+    Cache, CacheEngine, CacheKind, CacheSettings, CacheStatus, CacheTopology, ClientAuth,
+    DesiredState, HostEngineList, MemberNumber, MemberReport, PendingChanges, Shard, ShardMember,
+    ShardNumber, SlotRange,
 };
 use quorate_engines::{EngineAccount, find_redis};
-use quorate_region::{CertificateAuthority, Identity, NodeInfo, RegionMap};
+use quorate_region::{CertificateAuthority, NodeInfo, ProcessIdentity, RegionMap};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -32,7 +33,7 @@ const NODES: [&str; 3] = ["us-east-1a-1", "us-east-1b-1", "us-east-1c-1"];
 const NAME: &str = "orders";
 pub(crate) const PASSWORD: &str = "inner";
 
-pub(crate) struct Region {
+pub(crate) struct ClusterTestRegion {
     folder: tempfile::TempDir,
     pub catalog: Catalog,
     leases: Vec<(NodeId, Lease)>,
@@ -42,9 +43,9 @@ pub(crate) struct Region {
 }
 
 /// The reports that the test's agents make on their cache nodes.
-pub(crate) struct Reports(Observations);
+pub(crate) struct AgentReports(NodeStatusReports);
 
-impl Reports {
+impl AgentReports {
     pub(crate) fn of(&self, shard: ShardNumber, member: MemberNumber) -> Option<MemberReport> {
         let key = MemberReport::key(RESOURCE, shard, member);
         serde_json::from_slice(self.0.get(&key)?).ok()
@@ -53,8 +54,8 @@ impl Reports {
 
 const RESOURCE: &str = "cache-cluster";
 
-impl Region {
-    pub(crate) async fn start() -> Region {
+impl ClusterTestRegion {
+    pub(crate) async fn start() -> ClusterTestRegion {
         let folder = tempfile::tempdir_in("/tmp").unwrap();
         let open = std::fs::Permissions::from_mode(0o755);
         std::fs::set_permissions(folder.path(), open).unwrap();
@@ -69,7 +70,7 @@ impl Region {
             region,
             nodes: (0..3).map(info).collect(),
         };
-        let mut made = Region {
+        let mut made = ClusterTestRegion {
             folder,
             catalog: Catalog::in_memory(),
             leases: Vec::new(),
@@ -78,21 +79,21 @@ impl Region {
             tasks: Vec::new(),
         };
         for node in &map.nodes {
-            let identity = Identity::for_node(&ca, &map, &node.id).unwrap();
+            let identity = ProcessIdentity::for_node(&ca, &map, &node.id).unwrap();
             made.run_node(node, &identity);
         }
         let leases = made.leases.clone();
         let controller = control(made.catalog.clone(), leases, made.stop.clone());
         made.tasks.push(tokio::spawn(controller));
         let since = Instant::now();
-        while made.catalog.view().list::<Host>().unwrap().len() < NODES.len() {
+        while made.catalog.view().list::<HostEngineList>().unwrap().len() < NODES.len() {
             assert!(since.elapsed() < DEADLINE, "the hosts are not registered");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         made
     }
 
-    fn run_node(&mut self, node: &NodeInfo, identity: &Identity) {
+    fn run_node(&mut self, node: &NodeInfo, identity: &ProcessIdentity) {
         let config = AgentConfig {
             scrub_every: Duration::ZERO,
             node: node.id.clone(),
@@ -114,7 +115,7 @@ impl Region {
             lease.clone(),
             issuer,
             EngineAccount::resolve(None).unwrap(),
-            Installs {
+            InstalledEngines {
                 redis: find_redis(&[]).unwrap(),
                 memcached: Vec::new(),
             },
@@ -199,13 +200,13 @@ impl Region {
         record.chain(reports).chain(seen).collect()
     }
 
-    pub(crate) async fn until_seen(&self, what: &str, holds: impl Fn(&Reports) -> bool) {
+    pub(crate) async fn until_seen(&self, what: &str, holds: impl Fn(&AgentReports) -> bool) {
         self.until(what, |_| holds(&self.reports())).await;
     }
 
-    fn reports(&self) -> Reports {
+    fn reports(&self) -> AgentReports {
         let leases = self.leases.iter();
-        Reports(leases.flat_map(|(_, lease)| lease.observed()).collect())
+        AgentReports(leases.flat_map(|(_, lease)| lease.observed()).collect())
     }
 
     pub(crate) fn client(&self) -> ClusterClient {
@@ -243,7 +244,7 @@ impl Region {
     }
 }
 
-impl Reports {
+impl AgentReports {
     fn readable(&self) -> Vec<String> {
         let reports = self.0.iter();
         reports
@@ -260,19 +261,19 @@ async fn control(catalog: Catalog, leases: Vec<(NodeId, Lease)>, stop: Cancellat
         delegated_region: None,
     });
     while !stop.is_cancelled() {
-        let session = |(node, lease): &(NodeId, Lease)| Session {
+        let session = |(node, lease): &(NodeId, Lease)| NodeSession {
             node: node.clone(),
             alive: true,
             ended_ms: None,
             silent_ms: Some(0),
             observed: lease.observed(),
         };
-        let sessions = Sessions {
+        let sessions = NodeSessions {
             leader: leases[0].0.clone(),
             term: 1,
             sessions: leases.iter().map(session).collect(),
         };
-        let roster = Roster::new(catalog.view(), sessions, BTreeMap::new()).unwrap();
+        let roster = NodeRoster::new(catalog.view(), sessions, BTreeMap::new()).unwrap();
         for plan in controller.plans(catalog.view(), roster).unwrap() {
             match catalog.commit(plan.txn).await {
                 Ok(_) | Err(CatalogError::Conflict { .. }) => {}
@@ -293,7 +294,7 @@ pub(crate) fn new_shard(number: u16, replicas: u16) -> Shard {
     };
     for member in 1..=replicas + 1 {
         let port = 7_000 + number * 10 + member;
-        let record = Member::requested(port.into(), None, UnixMillis::now());
+        let record = ShardMember::requested(port.into(), None, UnixMillis::now());
         shard.members.insert(MemberNumber(member), record);
     }
     shard
@@ -321,10 +322,10 @@ pub(crate) fn record(shards: u16, replicas: u16, tls: bool) -> Cache {
         settings: settings(version, shards, replicas, tls),
         pending: PendingChanges::default(),
         orders: Vec::new(),
-        desired: Desired::Running,
-        status: Status::Creating,
+        desired: DesiredState::Running,
+        status: CacheStatus::Creating,
         status_detail: None,
-        topology: Topology {
+        topology: CacheTopology {
             shards: topology.collect(),
         },
         endpoint: 7000.into(),
@@ -340,10 +341,10 @@ pub(crate) fn record(shards: u16, replicas: u16, tls: bool) -> Cache {
     }
 }
 
-fn settings(engine_version: String, shards: u16, replicas: u16, tls: bool) -> Settings {
-    Settings {
+fn settings(engine_version: String, shards: u16, replicas: u16, tls: bool) -> CacheSettings {
+    CacheSettings {
         description: String::new(),
-        engine: Engine::Redis,
+        engine: CacheEngine::Redis,
         engine_version,
         version_asked: None,
         node_type: String::from("cache.t3.micro"),
@@ -354,7 +355,7 @@ fn settings(engine_version: String, shards: u16, replicas: u16, tls: bool) -> Se
         multi_az: true,
         zones: Vec::new(),
         port_asked: 6379,
-        auth: Auth::None,
+        auth: ClientAuth::None,
         transit_encryption: tls,
         at_rest_encryption: false,
         kms_key: None,
@@ -366,6 +367,6 @@ fn settings(engine_version: String, shards: u16, replicas: u16, tls: bool) -> Se
         maintenance_window: String::from("sun:05:00-sun:06:00"),
         auto_minor_version_upgrade: true,
         notification_topic_arn: None,
-        ..Settings::default()
+        ..CacheSettings::default()
     }
 }

@@ -6,44 +6,44 @@ use std::time::Duration;
 
 use quorate_base::Epoch;
 use quorate_elasticache::decide::slots::slots_of;
-use quorate_elasticache::model::{Cache, Order, Shard, ShardNumber, Status};
+use quorate_elasticache::model::{Cache, CacheOperation, CacheStatus, Shard, ShardNumber};
 use tokio_util::sync::CancellationToken;
 
 use crate::client::ClusterClient;
-use crate::region::{Region, new_shard};
+use crate::region::{ClusterTestRegion, new_shard};
 use crate::{FIRST, as_agent, cli, formed, is_available, slot_counts};
 
 /// The number of keys written before resharding.
 const KEYS: usize = 3_000;
 
-async fn ask_for_shard(region: &Region, number: u16) {
+async fn ask_for_shard(region: &ClusterTestRegion, number: u16) {
     region
         .change(|cache| {
             let shard: Shard = new_shard(number, 1);
             cache.topology.shards.insert(ShardNumber(number), shard);
             cache.settings.shards += 1;
-            cache.status = Status::Modifying;
+            cache.status = CacheStatus::Modifying;
         })
         .await;
 }
 
-pub(crate) async fn add_shard(region: &Region, number: u16) {
+pub(crate) async fn add_shard(region: &ClusterTestRegion, number: u16) {
     ask_for_shard(region, number).await;
     let took = region.until("the slots have moved", is_available).await;
     println!("a shard came in {} ms", took.as_millis());
 }
 
-async fn ask_to_remove(region: &Region, number: u16) {
+async fn ask_to_remove(region: &ClusterTestRegion, number: u16) {
     region
         .change(|cache| {
-            cache.orders = vec![Order::RemoveShards(vec![ShardNumber(number)])];
+            cache.orders = vec![CacheOperation::RemoveShards(vec![ShardNumber(number)])];
             cache.settings.shards -= 1;
-            cache.status = Status::Modifying;
+            cache.status = CacheStatus::Modifying;
         })
         .await;
 }
 
-async fn remove_shard(region: &Region, number: u16) {
+async fn remove_shard(region: &ClusterTestRegion, number: u16) {
     ask_to_remove(region, number).await;
     let took = region.until("the shard is gone", is_available).await;
     println!("a shard went in {} ms", took.as_millis());
@@ -163,7 +163,7 @@ fn ask_for_given(cache: &mut Cache) {
     }
     let second = cache.topology.shards.get_mut(&ShardNumber(2)).unwrap();
     second.slots_wanted.as_mut().unwrap()[0].first = 8_000;
-    cache.status = Status::Modifying;
+    cache.status = CacheStatus::Modifying;
 }
 
 /// Whether every replica's link is up, as its own engine says.

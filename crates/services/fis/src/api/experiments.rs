@@ -1,14 +1,16 @@
 //! The operations on experiments.
 
-use quorate_wire::frame::{Refusal, date, require};
+use quorate_wire::frame::{ApiCallError, date, require};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 
-use crate::api::request::{Request, require_same, with};
+use crate::api::request::{FisRequest, require_same, with};
 use crate::api::templates;
-use crate::experiment::{Experiment, Progress, Pulse, Resolved, Status};
+use crate::experiment::{
+    Experiment, ExperimentHeartbeat, ExperimentProgress, ExperimentStatus, ResolvedTarget,
+};
 use crate::run::run;
 
 /// AWS's quota of active experiments.
@@ -16,7 +18,7 @@ const ACTIVE_MAX: usize = 5;
 /// The most experiments kept. The oldest finished ones are evicted first.
 const KEPT_MAX: usize = 200;
 
-pub(super) async fn start(request: &Request<'_>) -> Result<Value, Refusal> {
+pub(super) async fn start(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
     let (id, request_digest) = request.identity("EXP")?;
     let catalog = &request.region.catalog;
     let mut all = catalog.list::<Experiment>().await?;
@@ -30,13 +32,13 @@ pub(super) async fn start(request: &Request<'_>) -> Result<Value, Refusal> {
         .iter()
         .partition(|stored| stored.record.progress.status.has_ended());
     if active.len() >= ACTIVE_MAX {
-        return Err(Refusal::Quota(format!(
+        return Err(ApiCallError::Quota(format!(
             "A region runs at most {ACTIVE_MAX} experiments at once. Stop one, or wait for its end."
         )));
     }
     let mut txn = Txn::new()
         .insert(&id, &experiment)
-        .insert(&id, &Pulse { beats: 0 });
+        .insert(&id, &ExperimentHeartbeat { beats: 0 });
     for old in ended.iter().take((all.len() + 1).saturating_sub(KEPT_MAX)) {
         txn = txn.discard::<Experiment>(&old.id);
     }
@@ -46,9 +48,9 @@ pub(super) async fn start(request: &Request<'_>) -> Result<Value, Refusal> {
 }
 
 async fn read_request(
-    request: &Request<'_>,
+    request: &FisRequest<'_>,
     request_digest: String,
-) -> Result<Experiment, Refusal> {
+) -> Result<Experiment, ApiCallError> {
     let template_id = request
         .input
         .experiment_template_id
@@ -68,7 +70,7 @@ async fn read_request(
     let pending = |name: &String| {
         (
             name.clone(),
-            Progress::new(Status::Pending, "Initial state"),
+            ExperimentProgress::new(ExperimentStatus::Pending, "Initial state"),
         )
     };
     let now = UnixMillis::now();
@@ -79,9 +81,9 @@ async fn read_request(
         plan,
         tags,
         is_preview: mode == "skip-all",
-        progress: Progress {
+        progress: ExperimentProgress {
             started_at: Some(now),
-            ..Progress::new(Status::Initiating, "Experiment is initiating.")
+            ..ExperimentProgress::new(ExperimentStatus::Initiating, "Experiment is initiating.")
         },
         resolved: Default::default(),
         created_at: now,
@@ -89,22 +91,25 @@ async fn read_request(
     })
 }
 
-pub(super) async fn find(request: &Request<'_>, id: &str) -> Result<Stored<Experiment>, Refusal> {
+pub(super) async fn find(
+    request: &FisRequest<'_>,
+    id: &str,
+) -> Result<StoredRecord<Experiment>, ApiCallError> {
     request.find("experiment", id).await
 }
 
-pub(super) async fn get(request: &Request<'_>) -> Result<Value, Refusal> {
+pub(super) async fn get(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
     let stored = find(request, request.name()).await?;
     Ok(shape(request, &stored.id, &stored.record))
 }
 
 /// Lists experiments, newest first.
-pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
+pub(super) async fn list(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
     let mut all = request.region.catalog.list::<Experiment>().await?;
     if let Some(template) = request.input.experiment_template_id.get() {
         all.retain(|stored| stored.record.template_id == *template);
     }
-    let item = |Stored { id, record, .. }: &Stored<Experiment>| {
+    let item = |StoredRecord { id, record, .. }: &StoredRecord<Experiment>| {
         let key = format!("{:016x}{id}", u64::MAX - record.created_at.0);
         (key, summary(request, id, record))
     };
@@ -112,19 +117,23 @@ pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
 }
 
 /// Stops an experiment. An experiment that has ended stays as it is: tests stop theirs when they clean up.
-pub(super) async fn stop(request: &Request<'_>) -> Result<Value, Refusal> {
+pub(super) async fn stop(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
     let stored = find(request, request.name()).await?;
     let mut experiment = stored.record.clone();
     if !experiment.progress.status.has_ended() {
         let progress = &mut experiment.progress;
-        progress.go(Status::Stopping, "Stopping Experiment.", UnixMillis::now());
+        progress.go(
+            ExperimentStatus::Stopping,
+            "Stopping Experiment.",
+            UnixMillis::now(),
+        );
         let txn = Txn::new().replace(&stored, &experiment);
         request.region.catalog.commit(txn).await?;
     }
     Ok(shape(request, &stored.id, &experiment))
 }
 
-pub(super) async fn resolved_targets(request: &Request<'_>) -> Result<Value, Refusal> {
+pub(super) async fn resolved_targets(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
     let experiment = find(request, request.name()).await?.record;
 
     let mut items = Vec::new();
@@ -145,7 +154,7 @@ pub(super) async fn resolved_targets(request: &Request<'_>) -> Result<Value, Ref
 
 /// The `targetInformation` of a resource that an FIS experiment selected: its ARN, as at AWS, and the last action's measurements.
 /// AWS's shape allows only strings.
-fn information(experiment: &Experiment, resource: &Resolved) -> Value {
+fn information(experiment: &Experiment, resource: &ResolvedTarget) -> Value {
     let found = experiment.actions.values();
     let found = found.filter_map(|a| Some((a.ended_at, a.findings.get(&resource.arn)?)));
     let figures = found.max_by_key(|(at, _)| *at).map(|(_, finding)| {
@@ -159,18 +168,18 @@ fn information(experiment: &Experiment, resource: &Resolved) -> Value {
     with(json!({ "arn": resource.arn }), json!(figures))
 }
 
-fn state(progress: &Progress) -> Value {
+fn state(progress: &ExperimentProgress) -> Value {
     json!({ "status": progress.status, "reason": progress.reason })
 }
 
-fn times(progress: &Progress) -> Value {
+fn times(progress: &ExperimentProgress) -> Value {
     json!({
         "startTime": progress.started_at.map(date),
         "endTime": progress.ended_at.map(date),
     })
 }
 
-fn summary(request: &Request<'_>, id: &str, experiment: &Experiment) -> Value {
+fn summary(request: &FisRequest<'_>, id: &str, experiment: &Experiment) -> Value {
     let mut options = json!(experiment.plan.experiment_options);
     options["actionsMode"] = json!(if experiment.is_preview {
         "skip-all"
@@ -188,7 +197,7 @@ fn summary(request: &Request<'_>, id: &str, experiment: &Experiment) -> Value {
     })
 }
 
-fn shape(request: &Request<'_>, id: &str, experiment: &Experiment) -> Value {
+fn shape(request: &FisRequest<'_>, id: &str, experiment: &Experiment) -> Value {
     let mut whole = with(json!(experiment.plan), summary(request, id, experiment));
     for (name, progress) in &experiment.actions {
         let action = &mut whole["actions"][name];

@@ -2,11 +2,11 @@
 
 mod experiments;
 mod model;
-mod offers;
 mod permissions;
 mod request;
 mod routes;
 mod service;
+mod supported_actions;
 mod tagging;
 mod templates;
 

@@ -3,21 +3,25 @@
 //! An experiment acts as an administrator, not as its role. So the permissions for its faults are checked when a template is written
 //! or started. The role must hold them, as at AWS, or else the caller.
 
-use quorate_wire::access::{Delegation, Lookup, Need, ServiceRole, pass_role};
-use quorate_wire::frame::Refusal;
+use quorate_wire::access::{
+    OwnerLookup, RequiredPermission, RoleDelegation, ServiceRole, pass_role,
+};
+use quorate_wire::frame::ApiCallError;
 use quorate_wire::model::Operations;
 
 use crate::api::model::Op;
-use crate::api::request::Request;
+use crate::api::request::FisRequest;
 use crate::experiment::Experiment;
 use crate::offerings::{ActionKind, offer};
-use crate::targets::{Apis, reachable};
-use crate::template::Target;
-use crate::template::{Plan, Template};
+use crate::targets::{ServiceClient, reachable};
+use crate::template::TemplateTarget;
+use crate::template::{ExperimentDefinition, ExperimentTemplate};
 
 const TEMPLATE: &str = "experiment-template";
 
-pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
+pub(super) async fn needs(
+    request: &FisRequest<'_>,
+) -> Result<Vec<RequiredPermission>, ApiCallError> {
     let operation = request.operation;
     let name = request.name();
     let action = format!("fis:{}", operation.name());
@@ -43,14 +47,14 @@ pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
         | Op::ListActions
         | Op::GetTargetResourceType
         | Op::ListTargetResourceTypes => {
-            return Ok(vec![Need::new(action, "*")]);
+            return Ok(vec![RequiredPermission::new(action, "*")]);
         }
     };
     // Look the resource's id up among both FIS templates and experiments. Their ids have different prefixes, so at most one
     // matches.
     let catalog = &request.region.catalog;
     let (plan, tags) = catalog
-        .read::<Template>(id)
+        .read::<ExperimentTemplate>(id)
         .await?
         .map(|it| (it.record.plan, it.record.tags))
         .unzip();
@@ -58,7 +62,8 @@ pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
         .view()
         .read::<Experiment>(id)?
         .map(|it| it.record.tags));
-    let own = Need::new(&action, request.arn(kind, id)).resource_tags(tags.unwrap_or_default());
+    let own = RequiredPermission::new(&action, request.arn(kind, id))
+        .resource_tags(tags.unwrap_or_default());
     let tags = request.tag_change()?;
     let (mut needs, plan) = match operation {
         Op::CreateExperimentTemplate => (tags.needs(own), Some(request.plan(None)?)),
@@ -67,8 +72,8 @@ pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
             plan.map(|plan| request.plan(Some(&plan))).transpose()?,
         ),
         Op::StartExperiment => {
-            let experiment =
-                Need::new(&action, request.arn("experiment", "*")).resource_tags(&tags.added);
+            let experiment = RequiredPermission::new(&action, request.arn("experiment", "*"))
+                .resource_tags(&tags.added);
             (
                 [vec![own.request_tags(&tags.added)], tags.needs(experiment)].concat(),
                 plan,
@@ -81,10 +86,11 @@ pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
             plan.check()?;
             needs.push(pass_role(&plan.role_arn, "fis"));
             needs.extend(plan.actions.values().map(|it| {
-                Need::new(&action, request.arn("action", &it.action_id)).request_tags(&tags.added)
+                RequiredPermission::new(&action, request.arn("action", &it.action_id))
+                    .request_tags(&tags.added)
             }));
         }
-        let by_role = Delegation::IfAllowed(ServiceRole {
+        let by_role = RoleDelegation::IfAllowed(ServiceRole {
             role: plan.role_arn.clone(),
             service: "fis".into(),
             source: request.arn("experiment", "*"),
@@ -95,7 +101,10 @@ pub(super) async fn needs(request: &Request<'_>) -> Result<Vec<Need>, Refusal> {
     Ok(needs)
 }
 
-async fn faults(request: &Request<'_>, plan: &Plan) -> Result<Vec<Need>, Refusal> {
+async fn faults(
+    request: &FisRequest<'_>,
+    plan: &ExperimentDefinition,
+) -> Result<Vec<RequiredPermission>, ApiCallError> {
     let mut needs = Vec::new();
     for action in plan.actions.values() {
         let (right, kind) = match offer(&action.action_id).map(|offer| offer.deed) {
@@ -116,7 +125,8 @@ async fn faults(request: &Request<'_>, plan: &Plan) -> Result<Vec<Need>, Refusal
                         .arn("cloudwatch", request.account, &format!("alarm:{name}"))
                 });
                 needs.extend(arns.map(|arn| {
-                    Need::new("cloudwatch:DescribeAlarms", arn).looked_up(Lookup::Resource)
+                    RequiredPermission::new("cloudwatch:DescribeAlarms", arn)
+                        .looked_up(OwnerLookup::Resource)
                 }));
                 continue;
             }
@@ -136,19 +146,19 @@ async fn faults(request: &Request<'_>, plan: &Plan) -> Result<Vec<Need>, Refusal
 /// The permissions needed on the resources that an FIS template's target selects. An experiment resolves its targets when it
 /// starts, so it may affect any resource that matches now.
 async fn on_target(
-    request: &Request<'_>,
-    target: &Target,
+    request: &FisRequest<'_>,
+    target: &TemplateTarget,
     action: &str,
     kind: &str,
-) -> Result<Vec<Need>, Refusal> {
-    let Request {
+) -> Result<Vec<RequiredPermission>, ApiCallError> {
+    let FisRequest {
         region, account, ..
     } = *request;
     let (service, _) = action.split_once(':').unwrap_or_default();
     let mut arns = target.resource_arns.clone();
     if arns.is_empty() {
         arns = reachable(
-            &Apis {
+            &ServiceClient {
                 region,
                 account,
                 experiment: "authorization",
@@ -160,7 +170,7 @@ async fn on_target(
     if arns.is_empty() {
         let any = region.arn(service, account, &format!("{kind}*"));
         return Ok(vec![
-            Need::new(action, any).resource_tags(&target.resource_tags),
+            RequiredPermission::new(action, any).resource_tags(&target.resource_tags),
         ]);
     }
     if service != "dynamodb" {
@@ -168,6 +178,6 @@ async fn on_target(
     }
     Ok(arns
         .into_iter()
-        .map(|arn| Need::new(action, arn).looked_up(Lookup::Resource))
+        .map(|arn| RequiredPermission::new(action, arn).looked_up(OwnerLookup::Resource))
         .collect())
 }

@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
-use quorate_wire::frame::{Member, Pager, Refusal, TagChange, object};
+use quorate_wire::frame::{ApiCallError, Member, Pager, TagChange, object};
 use serde_json::{Value, json};
 
 use quorate_base::AccountId;
-use quorate_control::{Record, Stored};
+use quorate_control::{Record, StoredRecord};
 
 use crate::api::model::{Input, Op};
 use crate::experiment::digest;
 use crate::region::FisRegion;
-use crate::template::Plan;
+use crate::template::ExperimentDefinition;
 
 const PAGE_ITEMS_MAX: u64 = 100;
 
 /// A parsed FIS API call.
-pub(super) struct Request<'a> {
+pub(super) struct FisRequest<'a> {
     pub(super) region: &'a Arc<FisRegion>,
     pub(super) account: &'a AccountId,
     pub(super) operation: Op,
@@ -24,7 +24,7 @@ pub(super) struct Request<'a> {
     pub(super) body: &'a [u8],
 }
 
-impl Request<'_> {
+impl FisRequest<'_> {
     /// The id, ARN or resource type that the FIS request's URL path names.
     pub(super) fn name(&self) -> &str {
         let input = self.input;
@@ -40,12 +40,15 @@ impl Request<'_> {
             .unwrap_or_default()
     }
 
-    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, Refusal> {
+    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, ApiCallError> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
     /// Builds an FIS experiment template's definition. Each request parameter that is given replaces its value in `before`.
-    pub(super) fn plan(&self, before: Option<&Plan>) -> Result<Plan, Refusal> {
+    pub(super) fn plan(
+        &self,
+        before: Option<&ExperimentDefinition>,
+    ) -> Result<ExperimentDefinition, ApiCallError> {
         let input = self.input;
         let given = object([
             input.actions.entry(),
@@ -58,7 +61,7 @@ impl Request<'_> {
             input.targets.entry(),
         ]);
         let whole = with(before.map_or(json!({}), |plan| json!(plan)), given);
-        serde_json::from_value(whole).map_err(|error| Refusal::Unreadable(error.to_string()))
+        serde_json::from_value(whole).map_err(|error| ApiCallError::Unreadable(error.to_string()))
     }
 
     pub(super) fn arn(&self, kind: &str, id: &str) -> String {
@@ -68,18 +71,22 @@ impl Request<'_> {
 
     /// Returns the id of the template or experiment that the request creates, and the request's digest. The id derives from the
     /// client token, so that a retry maps to the same catalog record.
-    pub(super) fn identity(&self, prefix: &str) -> Result<(String, String), Refusal> {
+    pub(super) fn identity(&self, prefix: &str) -> Result<(String, String), ApiCallError> {
         let token = self.input.client_token.required_text()?;
         let body: Value = serde_json::from_slice(self.body)
-            .map_err(|error| Refusal::Unreadable(error.to_string()))?;
+            .map_err(|error| ApiCallError::Unreadable(error.to_string()))?;
         let id = digest(&format!("{prefix} {} {token}", self.region.name));
         Ok((format!("{prefix}{id}"), digest(&body.to_string())))
     }
 
     /// Reads an FIS template or experiment. If it is missing, the error says how to list those that exist.
-    pub(super) async fn find<R: Record>(&self, what: &str, id: &str) -> Result<Stored<R>, Refusal> {
+    pub(super) async fn find<R: Record>(
+        &self,
+        what: &str,
+        id: &str,
+    ) -> Result<StoredRecord<R>, ApiCallError> {
         self.region.catalog.read(id).await?.ok_or_else(|| {
-            Refusal::NotFound(format!(
+            ApiCallError::NotFound(format!(
                 "The {what} '{id}' does not exist in {}. `aws fis list-{}s` shows those that do.",
                 self.region.name,
                 what.replace(' ', "-")
@@ -87,7 +94,11 @@ impl Request<'_> {
         })
     }
 
-    pub(super) fn page(&self, list: &str, items: Vec<(String, Value)>) -> Result<Value, Refusal> {
+    pub(super) fn page(
+        &self,
+        list: &str,
+        items: Vec<(String, Value)>,
+    ) -> Result<Value, ApiCallError> {
         let size = self
             .input
             .max_results
@@ -99,11 +110,11 @@ impl Request<'_> {
 }
 
 /// Refuses a client token that was used before for a different request.
-pub(super) fn require_same(first: &str, again: &str) -> Result<(), Refusal> {
+pub(super) fn require_same(first: &str, again: &str) -> Result<(), ApiCallError> {
     if first == again {
         return Ok(());
     }
-    Err(Refusal::Conflict(String::from(
+    Err(ApiCallError::Conflict(String::from(
         "The clientToken was used before, with other parameters.",
     )))
 }

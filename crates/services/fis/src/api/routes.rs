@@ -1,10 +1,10 @@
 //! Decodes a call of the FIS REST API into its operation and request parameters.
 
-use quorate_wire::frame::{Format, Refusal};
+use quorate_wire::frame::{ApiCallError, ApiFormat};
 use quorate_wire::model::Operations;
 use serde_json::{Map, Value, json};
 
-use quorate_wire::service::Call;
+use quorate_wire::service::VerifiedCall;
 
 use crate::api::model::Op;
 
@@ -30,7 +30,7 @@ const ROUTES: &[(&str, &str, Op)] = &[
     ("DELETE", "/tags/*", Op::UntagResource),
 ];
 
-pub(super) fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
+pub(super) fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
     let (path, query) = call.target.split_once('?').unwrap_or((&call.target, ""));
     let mut parts: Vec<&str> = path.split('/').collect();
     let name = parts.get_mut(2).map(|part| std::mem::replace(part, "*"));
@@ -39,7 +39,7 @@ pub(super) fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusa
         .iter()
         .find(|route| route.0 == call.method.as_str() && route.1 == pattern);
     let (.., operation) =
-        route.ok_or_else(|| Refusal::NotOffered(format!("{} {pattern}", call.method)))?;
+        route.ok_or_else(|| ApiCallError::NotOffered(format!("{} {pattern}", call.method)))?;
     let in_path = ["id", "experimentId", "resourceArn", "resourceType"]
         .into_iter()
         .find(|member| operation.signature().has(member));
@@ -50,7 +50,7 @@ pub(super) fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusa
     let mut members = if call.body.is_empty() {
         Map::new()
     } else {
-        Format::Rest.decode(call)?.1
+        ApiFormat::Rest.decode(call)?.1
     };
     let parameters =
         form_urlencoded::parse(query.as_bytes()).chain(form_urlencoded::parse(in_path.as_bytes()));

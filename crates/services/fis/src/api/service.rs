@@ -3,17 +3,19 @@
 use std::sync::Arc;
 
 use http::StatusCode;
-use quorate_wire::access::Need;
-use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
+use quorate_wire::access::RequiredPermission;
+use quorate_wire::frame::{
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+};
 use serde_json::Map;
 use serde_json::Value;
 
 use quorate_control::retry;
-use quorate_wire::service::Call;
+use quorate_wire::service::VerifiedCall;
 
 use crate::api::model::{Input, Op};
-use crate::api::request::Request;
-use crate::api::{experiments, offers, permissions, tagging, templates};
+use crate::api::request::FisRequest;
+use crate::api::{experiments, permissions, supported_actions, tagging, templates};
 use crate::region::FisRegion;
 use crate::run::sweep;
 
@@ -32,9 +34,12 @@ impl FisService {
         FisService { regions }
     }
 
-    fn read<'a>(&'a self, parsed: &'a Parsed<'a, Self>) -> Result<Request<'a>, Refusal> {
+    fn read<'a>(
+        &'a self,
+        parsed: &'a ParsedCall<'a, Self>,
+    ) -> Result<FisRequest<'a>, ApiCallError> {
         let call = parsed.call;
-        Ok(Request {
+        Ok(FisRequest {
             region: FisRegion::among(&self.regions, &call.region)?,
             account: &call.account,
             operation: parsed.operation,
@@ -44,7 +49,7 @@ impl FisService {
     }
 }
 
-async fn dispatch(request: &Request<'_>) -> Result<Value, Refusal> {
+async fn dispatch(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
     match request.operation {
         Op::CreateExperimentTemplate => templates::create(request).await,
         Op::GetExperimentTemplate => templates::get(request).await,
@@ -56,10 +61,10 @@ async fn dispatch(request: &Request<'_>) -> Result<Value, Refusal> {
         Op::ListExperiments => experiments::list(request).await,
         Op::StopExperiment => experiments::stop(request).await,
         Op::ListExperimentResolvedTargets => experiments::resolved_targets(request).await,
-        Op::GetAction => offers::action(request),
-        Op::ListActions => offers::actions(request),
-        Op::GetTargetResourceType => offers::resource_type(request),
-        Op::ListTargetResourceTypes => offers::resource_types(request),
+        Op::GetAction => supported_actions::action(request),
+        Op::ListActions => supported_actions::actions(request),
+        Op::GetTargetResourceType => supported_actions::resource_type(request),
+        Op::ListTargetResourceTypes => supported_actions::resource_types(request),
         Op::ListTagsForResource => tagging::list(request).await,
         Op::TagResource | Op::UntagResource => tagging::change(request).await,
     }
@@ -67,30 +72,38 @@ async fn dispatch(request: &Request<'_>) -> Result<Value, Refusal> {
 
 quorate_wire::into_service!(FisService);
 
-impl Api for FisService {
+impl FrameworkApi for FisService {
     const SIGNING_NAME: &'static str = "fis";
-    const FORMAT: Format = Format::Rest;
-    const CODES: Codes = Codes {
+    const FORMAT: ApiFormat = ApiFormat::Rest;
+    const CODES: ErrorCodeTable = ErrorCodeTable {
         not_found: (StatusCode::NOT_FOUND, "ResourceNotFoundException"),
         quota: (
             StatusCode::PAYMENT_REQUIRED,
             "ServiceQuotaExceededException",
         ),
-        ..Codes::with_invalid("ValidationException")
+        ..ErrorCodeTable::with_invalid("ValidationException")
     };
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
+    fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
         super::routes::decode(call)
     }
 
-    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+    async fn permissions(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         permissions::needs(&self.read(parsed)?).await
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
         let request = self.read(parsed)?;
-        retry(|| dispatch(&request)).await.map(Output::Json)
+        retry(|| dispatch(&request))
+            .await
+            .map(OperationOutput::Json)
     }
 }

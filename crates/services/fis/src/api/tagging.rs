@@ -1,32 +1,34 @@
 //! The operations on the tags of templates and experiments.
 
-use quorate_wire::frame::{Refusal, TagMap};
+use quorate_wire::frame::{ApiCallError, TagMap};
 use serde_json::{Value, json};
 
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 
-use crate::api::request::Request;
+use crate::api::request::FisRequest;
 use crate::api::{experiments, templates};
 use crate::experiment::Experiment;
-use crate::template::Template;
+use crate::template::ExperimentTemplate;
 
 /// The template or experiment that an ARN names.
-enum Tagged {
-    Template(Box<Stored<Template>>),
-    Experiment(Box<Stored<Experiment>>),
+enum TaggedResource {
+    Template(Box<StoredRecord<ExperimentTemplate>>),
+    Experiment(Box<StoredRecord<Experiment>>),
 }
 
-impl Tagged {
-    async fn find(request: &Request<'_>) -> Result<Tagged, Refusal> {
+impl TaggedResource {
+    async fn find(request: &FisRequest<'_>) -> Result<TaggedResource, ApiCallError> {
         let arn = request.name();
         if let Some(id) = arn.strip_prefix(&request.arn("experiment-template", "")) {
-            return Ok(Tagged::Template(templates::find(request, id).await?.into()));
+            return Ok(TaggedResource::Template(
+                templates::find(request, id).await?.into(),
+            ));
         }
         if let Some(id) = arn.strip_prefix(&request.arn("experiment", "")) {
             let stored = experiments::find(request, id).await?;
-            return Ok(Tagged::Experiment(stored.into()));
+            return Ok(TaggedResource::Experiment(stored.into()));
         }
-        Err(Refusal::Invalid(format!(
+        Err(ApiCallError::Invalid(format!(
             "{arn} is not the ARN of an experiment or a template in {}.",
             request.region.name
         )))
@@ -34,18 +36,18 @@ impl Tagged {
 
     fn tags(&self) -> TagMap {
         match self {
-            Tagged::Template(stored) => stored.record.tags.clone(),
-            Tagged::Experiment(stored) => stored.record.tags.clone(),
+            TaggedResource::Template(stored) => stored.record.tags.clone(),
+            TaggedResource::Experiment(stored) => stored.record.tags.clone(),
         }
     }
 
-    async fn write(&self, request: &Request<'_>, tags: TagMap) -> Result<Value, Refusal> {
+    async fn write(&self, request: &FisRequest<'_>, tags: TagMap) -> Result<Value, ApiCallError> {
         let txn = match self {
-            Tagged::Template(stored) => {
+            TaggedResource::Template(stored) => {
                 let record = stored.record.clone();
-                Txn::new().replace(stored, &Template { tags, ..record })
+                Txn::new().replace(stored, &ExperimentTemplate { tags, ..record })
             }
-            Tagged::Experiment(stored) => {
+            TaggedResource::Experiment(stored) => {
                 let record = stored.record.clone();
                 Txn::new().replace(stored, &Experiment { tags, ..record })
             }
@@ -55,12 +57,12 @@ impl Tagged {
     }
 }
 
-pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
-    Ok(json!({ "tags": Tagged::find(request).await?.tags() }))
+pub(super) async fn list(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+    Ok(json!({ "tags": TaggedResource::find(request).await?.tags() }))
 }
 
-pub(super) async fn change(request: &Request<'_>) -> Result<Value, Refusal> {
-    let tagged = Tagged::find(request).await?;
+pub(super) async fn change(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+    let tagged = TaggedResource::find(request).await?;
     let tags = request.tag_change()?.apply(&tagged.tags())?;
     tagged.write(request, tags).await
 }

@@ -1,21 +1,21 @@
 //! The operations on experiment templates.
 
-use quorate_wire::frame::{Refusal, date};
+use quorate_wire::frame::{ApiCallError, date};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 
-use crate::api::request::{Request, require_same, with};
-use crate::template::Template;
+use crate::api::request::{FisRequest, require_same, with};
+use crate::template::ExperimentTemplate;
 
 /// AWS's quota of experiment templates.
 const TEMPLATES_MAX: usize = 500;
 
-pub(super) async fn create(request: &Request<'_>) -> Result<Value, Refusal> {
+pub(super) async fn create(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
     let (id, request_digest) = request.identity("EXT")?;
     let now = UnixMillis::now();
-    let template = Template {
+    let template = ExperimentTemplate {
         plan: request.plan(None)?,
         tags: request.tag_change()?.added,
         created_at: now,
@@ -25,13 +25,13 @@ pub(super) async fn create(request: &Request<'_>) -> Result<Value, Refusal> {
     template.plan.check()?;
 
     let catalog = &request.region.catalog;
-    let all = catalog.list::<Template>().await?;
+    let all = catalog.list::<ExperimentTemplate>().await?;
     if let Some(first) = all.iter().find(|stored| stored.id == id) {
         require_same(&first.record.request_digest, &template.request_digest)?;
         return Ok(shape(request, &id, &first.record));
     }
     if all.len() >= TEMPLATES_MAX {
-        return Err(Refusal::Quota(format!(
+        return Err(ApiCallError::Quota(format!(
             "A region has at most {TEMPLATES_MAX} experiment templates. Delete one first."
         )));
     }
@@ -39,23 +39,27 @@ pub(super) async fn create(request: &Request<'_>) -> Result<Value, Refusal> {
     Ok(shape(request, &id, &template))
 }
 
-pub(super) async fn find(request: &Request<'_>, id: &str) -> Result<Stored<Template>, Refusal> {
+pub(super) async fn find(
+    request: &FisRequest<'_>,
+    id: &str,
+) -> Result<StoredRecord<ExperimentTemplate>, ApiCallError> {
     request.find("experiment template", id).await
 }
 
-pub(super) async fn get(request: &Request<'_>) -> Result<Value, Refusal> {
+pub(super) async fn get(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
     let stored = find(request, request.name()).await?;
     Ok(shape(request, &stored.id, &stored.record))
 }
 
-pub(super) async fn list(request: &Request<'_>) -> Result<Value, Refusal> {
-    let all = request.region.catalog.list::<Template>().await?;
-    let item = |s: &Stored<Template>| (s.id.clone(), summary(request, &s.id, &s.record));
+pub(super) async fn list(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
+    let all = request.region.catalog.list::<ExperimentTemplate>().await?;
+    let item =
+        |s: &StoredRecord<ExperimentTemplate>| (s.id.clone(), summary(request, &s.id, &s.record));
     request.page("experimentTemplates", all.iter().map(item).collect())
 }
 
 /// Updates a template. Each field that is given replaces the template's.
-pub(super) async fn update(request: &Request<'_>) -> Result<Value, Refusal> {
+pub(super) async fn update(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
     let stored = find(request, request.name()).await?;
     let mut plan = request.plan(Some(&stored.record.plan))?;
     // Terraform removes a configuration by sending an empty one.
@@ -66,7 +70,7 @@ pub(super) async fn update(request: &Request<'_>) -> Result<Value, Refusal> {
         configuration.take_if(|given| *given == json!({}));
     }
     plan.check()?;
-    let template = Template {
+    let template = ExperimentTemplate {
         plan,
         updated_at: UnixMillis::now(),
         ..stored.record.clone()
@@ -76,14 +80,14 @@ pub(super) async fn update(request: &Request<'_>) -> Result<Value, Refusal> {
     Ok(shape(request, &stored.id, &template))
 }
 
-pub(super) async fn delete(request: &Request<'_>) -> Result<Value, Refusal> {
+pub(super) async fn delete(request: &FisRequest<'_>) -> Result<Value, ApiCallError> {
     let stored = find(request, request.name()).await?;
     let txn = Txn::new().remove(&stored);
     request.region.catalog.commit(txn).await?;
     Ok(shape(request, &stored.id, &stored.record))
 }
 
-fn summary(request: &Request<'_>, id: &str, template: &Template) -> Value {
+fn summary(request: &FisRequest<'_>, id: &str, template: &ExperimentTemplate) -> Value {
     json!({
         "id": id,
         "arn": request.arn("experiment-template", id),
@@ -94,7 +98,7 @@ fn summary(request: &Request<'_>, id: &str, template: &Template) -> Value {
     })
 }
 
-fn shape(request: &Request<'_>, id: &str, template: &Template) -> Value {
+fn shape(request: &FisRequest<'_>, id: &str, template: &ExperimentTemplate) -> Value {
     let whole = with(summary(request, id, template), json!(template.plan));
     json!({ "experimentTemplate": whole })
 }

@@ -9,13 +9,13 @@ use tokio_util::sync::CancellationToken;
 use quorate_base::UnixMillis;
 
 use crate::alarms::alarm_state;
-use crate::experiment::{Experiment, Progress, Resolved, Status};
+use crate::experiment::{Experiment, ExperimentProgress, ExperimentStatus, ResolvedTarget};
+use crate::fault_injector::{FaultClaim, FaultError, ResourceObservation, TargetKind};
 use crate::offerings::{self, ActionKind};
-use crate::run::runner::Runner;
-use crate::targets::Apis;
-use crate::template::Action;
-use crate::verdict::{Finding, Watch};
-use crate::world::{FaultError, Hold, Kind, Observation};
+use crate::run::runner::ExperimentRunner;
+use crate::targets::ServiceClient;
+use crate::template::TemplateAction;
+use crate::verdict::{ObservedEffect, ResourceObservations};
 
 /// The polling intervals while a failover is likely or in progress, and otherwise.
 const POLL_OFTEN: Duration = Duration::from_millis(100);
@@ -28,23 +28,23 @@ const RECOVERY_WHEN_HALTED_MAX: Duration = Duration::from_secs(60);
 
 /// The execution of one action of an FIS experiment.
 pub(super) struct ActionRun<'a> {
-    pub(super) runner: &'a Runner<'a>,
-    pub(super) apis: &'a Apis<'a>,
+    pub(super) runner: &'a ExperimentRunner<'a>,
+    pub(super) apis: &'a ServiceClient<'a>,
     pub(super) experiment: &'a Experiment,
     pub(super) name: &'a str,
     pub(super) halt: &'a CancellationToken,
 }
 
 /// The outcome of an FIS experiment's action.
-struct Outcome {
-    status: Status,
+struct ActionOutcome {
+    status: ExperimentStatus,
     reason: String,
-    findings: BTreeMap<String, Finding>,
+    findings: BTreeMap<String, ObservedEffect>,
 }
 
-impl Outcome {
-    fn new(status: Status, reason: impl Into<String>) -> Outcome {
-        Outcome {
+impl ActionOutcome {
+    fn new(status: ExperimentStatus, reason: impl Into<String>) -> ActionOutcome {
+        ActionOutcome {
             status,
             reason: reason.into(),
             findings: BTreeMap::new(),
@@ -53,19 +53,19 @@ impl Outcome {
 }
 
 /// An FIS action's result for one resource: its observed effect, or why the fault could not be injected.
-type Hit = Result<Finding, FaultError>;
+type InjectionResult = Result<ObservedEffect, FaultError>;
 
 impl ActionRun<'_> {
     /// Performs the FIS experiment's action and records its end. After an error, an injected fault may still be in force.
-    pub(super) async fn run(self) -> Result<Progress, FaultError> {
+    pub(super) async fn run(self) -> Result<ExperimentProgress, FaultError> {
         let resources = self.experiment.resources_of(self.name);
         let has_resources = self.action().targets.is_empty() || !resources.is_empty();
         let outcome = match offerings::offer(&self.action().action_id) {
             _ if self.experiment.is_preview => {
-                Outcome::new(Status::Skipped, "The actionsMode is skip-all.")
+                ActionOutcome::new(ExperimentStatus::Skipped, "The actionsMode is skip-all.")
             }
             Some(offer) if has_resources => {
-                let running = Outcome::new(Status::Running, "Action is running.");
+                let running = ActionOutcome::new(ExperimentStatus::Running, "Action is running.");
                 self.record(&running).await?;
                 match offer.deed {
                     ActionKind::Wait => self.wait().await,
@@ -73,16 +73,19 @@ impl ActionRun<'_> {
                     deed => self.hit_all(deed, &resources).await?,
                 }
             }
-            _ => Outcome::new(Status::Skipped, "Its target resolved to no resource."),
+            _ => ActionOutcome::new(
+                ExperimentStatus::Skipped,
+                "Its target resolved to no resource.",
+            ),
         };
         self.record(&outcome).await
     }
 
-    fn action(&self) -> &Action {
+    fn action(&self) -> &TemplateAction {
         &self.experiment.plan.actions[self.name]
     }
 
-    async fn record(&self, outcome: &Outcome) -> Result<Progress, FaultError> {
+    async fn record(&self, outcome: &ActionOutcome) -> Result<ExperimentProgress, FaultError> {
         let change = |experiment: &mut Experiment| {
             if let Some(progress) = experiment.actions.get_mut(self.name) {
                 progress.go(outcome.status, &outcome.reason, UnixMillis::now());
@@ -92,48 +95,50 @@ impl ActionRun<'_> {
         Ok(self.runner.change(change).await?.actions[self.name].clone())
     }
 
-    async fn wait(&self) -> Outcome {
+    async fn wait(&self) -> ActionOutcome {
         let duration = self.action().duration().unwrap_or_default();
         match tokio::time::timeout(duration, self.halt.cancelled()).await {
-            Ok(()) => Outcome::new(Status::Stopped, "Action was stopped."),
-            Err(_elapsed) => Outcome::new(Status::Completed, "Action was completed."),
+            Ok(()) => ActionOutcome::new(ExperimentStatus::Stopped, "Action was stopped."),
+            Err(_elapsed) => {
+                ActionOutcome::new(ExperimentStatus::Completed, "Action was completed.")
+            }
         }
     }
 
-    fn assert_alarms(&self) -> Outcome {
+    fn assert_alarms(&self) -> ActionOutcome {
         let allowed = self.action().list("alarmStates");
         for arn in self.action().list("alarmArns") {
             match alarm_state(self.runner.region, arn).map(|state| state.word()) {
                 Ok(word) if allowed.contains(&word) => {}
                 Ok(word) => {
                     let why = format!("The alarm {arn} is in the state {word}.");
-                    return Outcome::new(Status::Failed, why);
+                    return ActionOutcome::new(ExperimentStatus::Failed, why);
                 }
-                Err(why) => return Outcome::new(Status::Failed, why.0),
+                Err(why) => return ActionOutcome::new(ExperimentStatus::Failed, why.0),
             }
         }
-        Outcome::new(Status::Completed, "Action was completed.")
+        ActionOutcome::new(ExperimentStatus::Completed, "Action was completed.")
     }
 
     async fn hit_all(
         &self,
         deed: ActionKind,
-        resources: &[&Resolved],
-    ) -> Result<Outcome, FaultError> {
+        resources: &[&ResolvedTarget],
+    ) -> Result<ActionOutcome, FaultError> {
         let mut hits = Vec::new();
         for resource in resources {
-            hits.push(self.hit(deed, resource));
+            hits.push(self.inject_and_observe(deed, resource));
         }
         let hits = join_all(hits).await;
-        let mut outcome = Outcome::new(Status::Completed, "");
+        let mut outcome = ActionOutcome::new(ExperimentStatus::Completed, "");
         if self.halt.is_cancelled() {
-            outcome.status = Status::Stopped;
+            outcome.status = ExperimentStatus::Stopped;
         }
         let mut said = Vec::new();
         for (resource, hit) in resources.iter().zip(hits) {
             let hit = hit?;
             if !hit.as_ref().is_ok_and(|finding| finding.has_passed) {
-                outcome.status = Status::Failed;
+                outcome.status = ExperimentStatus::Failed;
             }
             match hit {
                 Ok(finding) => {
@@ -148,7 +153,11 @@ impl ActionRun<'_> {
     }
 
     /// Injects the fault into one resource, and observes the effect. The outer error is a fault that could not be undone.
-    async fn hit(&self, deed: ActionKind, resource: &Resolved) -> Result<Hit, FaultError> {
+    async fn inject_and_observe(
+        &self,
+        deed: ActionKind,
+        resource: &ResolvedTarget,
+    ) -> Result<InjectionResult, FaultError> {
         let hold = self.experiment.hold(self.runner.id, self.name, resource);
         let world = &self.runner.region.world;
         let (before, note) = match self.begin(deed, resource, hold.as_ref()).await {
@@ -161,7 +170,7 @@ impl ActionRun<'_> {
                 return Ok(Err(why));
             }
         };
-        let mut watch = Watch::new(before);
+        let mut watch = ResourceObservations::new(before);
         let began = Instant::now();
         let mut is_there = true;
         if let Some(hold) = &hold {
@@ -188,9 +197,9 @@ impl ActionRun<'_> {
     async fn begin(
         &self,
         deed: ActionKind,
-        resource: &Resolved,
-        hold: Option<&Hold>,
-    ) -> Result<(Observation, String), FaultError> {
+        resource: &ResolvedTarget,
+        hold: Option<&FaultClaim>,
+    ) -> Result<(ResourceObservation, String), FaultError> {
         let world = &self.runner.region.world;
         let id = resource.id.as_str();
         let before = world.poll(resource.kind, id).await?;
@@ -211,9 +220,14 @@ impl ActionRun<'_> {
     }
 
     /// Polls the resource once. False when the resource is gone.
-    async fn poll(&self, resource: &Resolved, watch: &mut Watch, began: Instant) -> bool {
+    async fn poll(
+        &self,
+        resource: &ResolvedTarget,
+        watch: &mut ResourceObservations,
+        began: Instant,
+    ) -> bool {
         // Poll a global table only seldom: each poll queries every node in each of its regions.
-        let is_cheap = resource.kind != Kind::GlobalTable;
+        let is_cheap = resource.kind != TargetKind::GlobalTable;
         let is_often = is_cheap && (watch.lacks_writer() || began.elapsed() < EVENTFUL);
         tokio::time::sleep(if is_often { POLL_OFTEN } else { POLL_SELDOM }).await;
         let world = &self.runner.region.world;
@@ -225,7 +239,7 @@ impl ActionRun<'_> {
                 None
             }
         };
-        watch.see(millis(began), sight);
+        watch.record_poll(millis(began), sight);
         true
     }
 

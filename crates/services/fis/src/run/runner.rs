@@ -14,12 +14,12 @@ use quorate_base::UnixMillis;
 use quorate_control::{CatalogError, Txn, retry};
 
 use crate::alarms::{AlarmState, alarm_state};
-use crate::experiment::{Experiment, Progress, Pulse, Status};
+use crate::experiment::{Experiment, ExperimentHeartbeat, ExperimentProgress, ExperimentStatus};
+use crate::fault_injector::FaultError;
 use crate::region::FisRegion;
 use crate::run::action::ActionRun;
-use crate::targets::{Apis, resolve};
-use crate::verdict::{Finding, verdict};
-use crate::world::FaultError;
+use crate::targets::{ServiceClient, resolve};
+use crate::verdict::{ObservedEffect, verdict};
 
 const BEAT_EVERY: Duration = Duration::from_secs(1);
 /// The polling interval for stop conditions and stop requests.
@@ -29,7 +29,7 @@ const CATALOG_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Runs an experiment to its end.
 pub(crate) async fn run(region: Arc<FisRegion>, id: String) {
-    let runner = Runner {
+    let runner = ExperimentRunner {
         region: &region,
         id: &id,
     };
@@ -38,7 +38,7 @@ pub(crate) async fn run(region: Arc<FisRegion>, id: String) {
             Ok(()) => return,
             Err(trouble) => trouble,
         },
-        trouble = runner.beat() => trouble,
+        trouble = runner.write_heartbeats() => trouble,
     };
     if let Err(error) = runner.abandon(&trouble.0).await {
         tracing::warn!(experiment = id, %trouble, %error, "an experiment could not be ended: a gateway will try again");
@@ -46,15 +46,15 @@ pub(crate) async fn run(region: Arc<FisRegion>, id: String) {
 }
 
 /// Runs one FIS experiment in one region.
-pub(super) struct Runner<'a> {
+pub(super) struct ExperimentRunner<'a> {
     pub(super) region: &'a FisRegion,
     pub(super) id: &'a str,
 }
 
-impl Runner<'_> {
+impl ExperimentRunner<'_> {
     async fn run(&self) -> Result<(), FaultError> {
         let experiment = self.change(|_| {}).await?;
-        let apis = Apis {
+        let apis = ServiceClient {
             region: self.region,
             account: &experiment.account,
             experiment: self.id,
@@ -65,13 +65,17 @@ impl Runner<'_> {
         };
         let resolved = match resolved {
             Ok(resolved) => resolved,
-            Err(why) => return self.end(Status::Failed, &why.0).await,
+            Err(why) => return self.end(ExperimentStatus::Failed, &why.0).await,
         };
         let begin = |experiment: &mut Experiment| {
             experiment.resolved = resolved.clone();
-            if experiment.progress.status == Status::Initiating {
+            if experiment.progress.status == ExperimentStatus::Initiating {
                 let progress = &mut experiment.progress;
-                progress.go(Status::Running, "Experiment is running.", UnixMillis::now());
+                progress.go(
+                    ExperimentStatus::Running,
+                    "Experiment is running.",
+                    UnixMillis::now(),
+                );
             }
         };
         let experiment = self.change(begin).await?;
@@ -83,9 +87,9 @@ impl Runner<'_> {
     /// ones.
     async fn perform(
         &self,
-        apis: &Apis<'_>,
+        apis: &ServiceClient<'_>,
         experiment: &Experiment,
-    ) -> Result<(Status, String), FaultError> {
+    ) -> Result<(ExperimentStatus, String), FaultError> {
         let halt = CancellationToken::new();
         let mut begun = BTreeSet::new();
         let mut ended = BTreeSet::new();
@@ -93,7 +97,7 @@ impl Runner<'_> {
         let mut outcome = None;
         loop {
             if outcome.is_none() {
-                outcome = self.guard(experiment)?;
+                outcome = self.stop_reason(experiment)?;
             }
             for (name, action) in &experiment.plan.actions {
                 let is_due = action.start_after.iter().all(|a| ended.contains(a));
@@ -114,8 +118,8 @@ impl Runner<'_> {
             match tokio::time::timeout(GUARD_EVERY, running.next()).await {
                 Ok(Some((name, progress))) => {
                     let progress = progress?;
-                    if progress.status == Status::Failed && outcome.is_none() {
-                        outcome = Some((Status::Failed, failure(name, &progress)));
+                    if progress.status == ExperimentStatus::Failed && outcome.is_none() {
+                        outcome = Some((ExperimentStatus::Failed, failure(name, &progress)));
                     }
                     ended.insert(name);
                 }
@@ -123,19 +127,26 @@ impl Runner<'_> {
                 Err(_elapsed) => {}
             }
         }
-        Ok(outcome.unwrap_or((Status::Completed, String::from("Experiment completed."))))
+        Ok(outcome.unwrap_or((
+            ExperimentStatus::Completed,
+            String::from("Experiment completed."),
+        )))
     }
 
     /// Why the experiment must stop, if it must.
-    fn guard(&self, experiment: &Experiment) -> Result<Option<(Status, String)>, FaultError> {
+    fn stop_reason(
+        &self,
+        experiment: &Experiment,
+    ) -> Result<Option<(ExperimentStatus, String)>, FaultError> {
         let stored = self.region.catalog.view().read::<Experiment>(self.id)?;
-        let why = if stored.is_some_and(|s| s.record.progress.status == Status::Stopping) {
+        let why = if stored.is_some_and(|s| s.record.progress.status == ExperimentStatus::Stopping)
+        {
             Some(String::from("Experiment stopped by user."))
         } else {
             let why = self.alarm(experiment).filter(|_| !experiment.is_preview);
             why.map(|why| format!("Experiment halted by stop condition. {why}"))
         };
-        Ok(why.map(|why| (Status::Stopped, why)))
+        Ok(why.map(|why| (ExperimentStatus::Stopped, why)))
     }
 
     /// The reason if a stop condition has triggered. An unreadable alarm protects nothing, so it triggers too.
@@ -149,9 +160,9 @@ impl Runner<'_> {
     }
 
     /// Writes this gateway's heartbeats for the FIS experiment. Returns when another gateway has ended the experiment.
-    async fn beat(&self) -> FaultError {
+    async fn write_heartbeats(&self) -> FaultError {
         let catalog = &self.region.catalog;
-        let count = |pulse: &mut Pulse| {
+        let count = |pulse: &mut ExperimentHeartbeat| {
             pulse.beats += 1;
             true
         };
@@ -194,10 +205,10 @@ impl Runner<'_> {
     }
 
     /// Records the experiment's final status and verdict, and removes its heartbeat record.
-    async fn end(&self, status: Status, reason: &str) -> Result<(), FaultError> {
+    async fn end(&self, status: ExperimentStatus, reason: &str) -> Result<(), FaultError> {
         let catalog = &self.region.catalog;
         let ended = retry(|| async {
-            let mut txn = Txn::new().discard::<Pulse>(self.id);
+            let mut txn = Txn::new().discard::<ExperimentHeartbeat>(self.id);
             let stored = catalog.read::<Experiment>(self.id).await?;
             if let Some(stored) = stored.filter(|s| !s.record.progress.status.has_ended()) {
                 let mut experiment = stored.record.clone();
@@ -226,13 +237,13 @@ impl Runner<'_> {
             }
         }
         let reason = format!("{why} The experiment's faults were undone.");
-        self.end(Status::Failed, &reason).await
+        self.end(ExperimentStatus::Failed, &reason).await
     }
 }
 
 /// The failure message of an FIS action. The reason is omitted if a resource did not withstand the fault, because the experiment's
 /// verdict lists those.
-fn failure(name: &str, progress: &Progress) -> String {
+fn failure(name: &str, progress: &ExperimentProgress) -> String {
     if progress.findings.values().any(|found| !found.has_passed) {
         return format!("The action {name} failed.");
     }
@@ -240,11 +251,14 @@ fn failure(name: &str, progress: &Progress) -> String {
 }
 
 fn verdict_on(experiment: &Experiment) -> String {
-    let mut actions: Vec<&Progress> = experiment.actions.values().collect();
-    if actions.iter().any(|a| a.status == Status::Running) {
+    let mut actions: Vec<&ExperimentProgress> = experiment.actions.values().collect();
+    if actions
+        .iter()
+        .any(|a| a.status == ExperimentStatus::Running)
+    {
         return String::from("Verdict: none. The targets were not watched to the end.");
     }
     actions.sort_by_key(|action| action.started_at);
-    let findings: Vec<&Finding> = actions.iter().flat_map(|a| a.findings.values()).collect();
+    let findings: Vec<&ObservedEffect> = actions.iter().flat_map(|a| a.findings.values()).collect();
     verdict(&findings)
 }

@@ -6,34 +6,34 @@ use std::time::{Duration, Instant};
 
 use quorate_base::Revision;
 
-use crate::experiment::Pulse;
+use crate::experiment::ExperimentHeartbeat;
+use crate::fault_injector::FaultError;
 use crate::region::FisRegion;
-use crate::run::runner::Runner;
-use crate::world::FaultError;
+use crate::run::runner::ExperimentRunner;
 
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
 /// A gateway sends a heartbeat every second, and is considered dead after this long without one.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// The revision of each heartbeat record, and when this gateway first saw it: clocks of two hosts are never compared.
-type Heard = BTreeMap<String, (Revision, Instant)>;
+type SeenHeartbeats = BTreeMap<String, (Revision, Instant)>;
 
 /// Keeps ending the experiments of dead gateways, until the future is dropped.
 pub(crate) async fn sweep(region: Arc<FisRegion>) {
-    let mut heard = Heard::new();
+    let mut heard = SeenHeartbeats::new();
     loop {
         tokio::time::sleep(SWEEP_EVERY).await;
         // After a failed read, restart the experiments' heartbeat timeouts. Without a catalog quorum, even a live gateway cannot
         // write its heartbeat.
         heard = listen(&region, &heard).await.unwrap_or_else(|error| {
             tracing::warn!(%error, "the running experiments cannot be read");
-            Heard::new()
+            SeenHeartbeats::new()
         });
         for (id, (_, since)) in &heard {
             if since.elapsed() < SILENCE_MAX {
                 continue;
             }
-            let runner = Runner {
+            let runner = ExperimentRunner {
                 region: &region,
                 id,
             };
@@ -45,12 +45,21 @@ pub(crate) async fn sweep(region: Arc<FisRegion>) {
     }
 }
 
-async fn listen(region: &FisRegion, before: &Heard) -> Result<Heard, FaultError> {
+async fn listen(region: &FisRegion, before: &SeenHeartbeats) -> Result<SeenHeartbeats, FaultError> {
     // Without running experiments, skip the request to the catalog's leader.
-    if region.catalog.view().list::<Pulse>()?.is_empty() {
-        return Ok(Heard::new());
+    if region
+        .catalog
+        .view()
+        .list::<ExperimentHeartbeat>()?
+        .is_empty()
+    {
+        return Ok(SeenHeartbeats::new());
     }
-    let pulses = region.catalog.list::<Pulse>().await?.into_iter();
+    let pulses = region
+        .catalog
+        .list::<ExperimentHeartbeat>()
+        .await?
+        .into_iter();
     let heard = pulses.map(|pulse| {
         let same = before.get(&pulse.id).filter(|(r, _)| *r == pulse.revision);
         let since = same.map_or_else(Instant::now, |(_, since)| *since);

@@ -3,27 +3,27 @@
 use serde_json::Value;
 
 use quorate_base::AccountId;
-use quorate_wire::client::{Client, RDS, Refused};
+use quorate_wire::client::{InProcessClient, RDS, ServiceErrorResponse};
 
+use crate::fault_injector::FaultError;
 use crate::region::FisRegion;
-use crate::world::FaultError;
 
-pub(crate) struct Apis<'a> {
+pub(crate) struct ServiceClient<'a> {
     pub(crate) region: &'a FisRegion,
     pub(crate) account: &'a AccountId,
     /// The experiment's id, which its API calls use as their request id.
     pub(crate) experiment: &'a str,
 }
 
-impl From<Refused> for FaultError {
-    fn from(refused: Refused) -> FaultError {
+impl From<ServiceErrorResponse> for FaultError {
+    fn from(refused: ServiceErrorResponse) -> FaultError {
         FaultError(refused.to_string())
     }
 }
 
-impl Apis<'_> {
-    pub(super) fn client(&self) -> Client<'_> {
-        Client {
+impl ServiceClient<'_> {
+    pub(super) fn client(&self) -> InProcessClient<'_> {
+        InProcessClient {
             services: &self.region.apis,
             region: &self.region.name,
             account: self.account,
@@ -35,7 +35,7 @@ impl Apis<'_> {
         &self,
         action: &str,
         parameters: &[(&str, &str)],
-    ) -> Result<Value, Refused> {
+    ) -> Result<Value, ServiceErrorResponse> {
         self.client().query(RDS, action, parameters).await
     }
 }

@@ -5,14 +5,14 @@ use serde_json::{Value, json};
 
 use quorate_base::RegionName;
 
-use quorate_wire::client::{CACHES, QueryApi, RDS, Refused, at, text, texts};
+use quorate_wire::client::{CACHES, QueryApiId, RDS, ServiceErrorResponse, at, text, texts};
 
-use crate::targets::apis::Apis;
-use crate::world::Kind;
+use crate::fault_injector::TargetKind;
+use crate::targets::apis::ServiceClient;
 
 /// A resource that an FIS experiment's target may select.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Candidate {
+pub(super) struct TargetCandidate {
     pub(super) id: String,
     pub(super) arn: String,
     pub(super) tags: TagMap,
@@ -24,18 +24,25 @@ pub(super) struct Candidate {
     pub(super) described: Value,
 }
 
-impl Apis<'_> {
-    pub(super) async fn candidates(&self, kind: Kind) -> Result<Vec<Candidate>, Refused> {
+impl ServiceClient<'_> {
+    pub(super) async fn candidates(
+        &self,
+        kind: TargetKind,
+    ) -> Result<Vec<TargetCandidate>, ServiceErrorResponse> {
         match kind {
-            Kind::DbInstance => self.instances().await,
-            Kind::DbCluster => self.clusters().await,
-            Kind::ReplicationGroup => self.groups().await,
-            Kind::GlobalTable => self.global_tables().await,
+            TargetKind::DbInstance => self.instances().await,
+            TargetKind::DbCluster => self.clusters().await,
+            TargetKind::ReplicationGroup => self.groups().await,
+            TargetKind::GlobalTable => self.global_tables().await,
         }
     }
 
     /// Calls the action `Describe{item}s` of a Query API, and returns the items from all pages of its response.
-    async fn describe(&self, api: QueryApi, item: &str) -> Result<Vec<Value>, Refused> {
+    async fn describe(
+        &self,
+        api: QueryApiId,
+        item: &str,
+    ) -> Result<Vec<Value>, ServiceErrorResponse> {
         let action = format!("Describe{item}s");
         let path = format!("{item}s.{item}");
         let mut page = self.client().query(api, &action, &[]).await?;
@@ -52,8 +59,8 @@ impl Apis<'_> {
         }
     }
 
-    async fn instances(&self) -> Result<Vec<Candidate>, Refused> {
-        let candidate = |described: Value| Candidate {
+    async fn instances(&self) -> Result<Vec<TargetCandidate>, ServiceErrorResponse> {
+        let candidate = |described: Value| TargetCandidate {
             id: text(&described, "DBInstanceIdentifier"),
             arn: text(&described, "DBInstanceArn"),
             tags: tags(&described, "TagList.Tag"),
@@ -65,7 +72,7 @@ impl Apis<'_> {
         Ok(instances.into_iter().map(candidate).collect())
     }
 
-    async fn clusters(&self) -> Result<Vec<Candidate>, Refused> {
+    async fn clusters(&self) -> Result<Vec<TargetCandidate>, ServiceErrorResponse> {
         let instances = self.instances().await?;
         let candidate = |described: Value| {
             let members = at(&described, "DBClusterMembers.DBClusterMember");
@@ -74,7 +81,7 @@ impl Apis<'_> {
                 .find(|member| text(member, "IsClusterWriter") == "true")
                 .map(|member| text(member, "DBInstanceIdentifier"));
             let writer = instances.iter().find(|i| Some(&i.id) == writer.as_ref());
-            Candidate {
+            TargetCandidate {
                 id: text(&described, "DBClusterIdentifier"),
                 arn: text(&described, "DBClusterArn"),
                 tags: tags(&described, "TagList.Tag"),
@@ -87,7 +94,7 @@ impl Apis<'_> {
         Ok(clusters.into_iter().map(candidate).collect())
     }
 
-    async fn groups(&self) -> Result<Vec<Candidate>, Refused> {
+    async fn groups(&self) -> Result<Vec<TargetCandidate>, ServiceErrorResponse> {
         let mut groups = Vec::new();
         for described in self.describe(CACHES, "ReplicationGroup").await? {
             let arn = text(&described, "ARN");
@@ -102,7 +109,7 @@ impl Apis<'_> {
                 listed => listed?,
             };
             let zones = "NodeGroups.NodeGroupMembers.PreferredAvailabilityZone";
-            groups.push(Candidate {
+            groups.push(TargetCandidate {
                 id: text(&described, "ReplicationGroupId"),
                 arn,
                 tags: tags(&listed, "TagList.Tag"),
@@ -114,7 +121,7 @@ impl Apis<'_> {
         Ok(groups)
     }
 
-    async fn global_tables(&self) -> Result<Vec<Candidate>, Refused> {
+    async fn global_tables(&self) -> Result<Vec<TargetCandidate>, ServiceErrorResponse> {
         let mut tables = Vec::new();
         let mut request = json!({});
         loop {
@@ -133,7 +140,10 @@ impl Apis<'_> {
     }
 
     /// Describes a global table as a target candidate; none for a table that is in one region only.
-    async fn global_table(&self, name: String) -> Result<Option<Candidate>, Refused> {
+    async fn global_table(
+        &self,
+        name: String,
+    ) -> Result<Option<TargetCandidate>, ServiceErrorResponse> {
         let request = json!({ "TableName": name });
         let described = self.client().dynamodb("DescribeTable", request).await?["Table"].take();
         let mut regions = texts(&described, "Replicas.RegionName");
@@ -157,7 +167,7 @@ impl Apis<'_> {
                 None => break,
             }
         }
-        Ok(Some(Candidate {
+        Ok(Some(TargetCandidate {
             id: name,
             arn,
             tags: all,
@@ -169,7 +179,7 @@ impl Apis<'_> {
 }
 
 /// Whether a resource was deleted after it was listed.
-fn is_gone(refused: &Refused) -> bool {
+fn is_gone(refused: &ServiceErrorResponse) -> bool {
     refused.code.contains("NotFound")
 }
 

@@ -4,5 +4,5 @@ mod apis;
 mod inventory;
 mod select;
 
-pub(crate) use apis::Apis;
+pub(crate) use apis::ServiceClient;
 pub(crate) use select::{reachable, resolve};

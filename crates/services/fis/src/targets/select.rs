@@ -2,19 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::client::Refused;
+use quorate_wire::client::ServiceErrorResponse;
 use rand::seq::SliceRandom;
 
 use quorate_base::ZoneName;
 
 use quorate_wire::client::texts;
 
-use crate::experiment::Resolved;
+use crate::experiment::ResolvedTarget;
+use crate::fault_injector::{FaultError, TargetKind};
 use crate::offerings::{self, ResourceType, listed};
-use crate::targets::apis::Apis;
-use crate::targets::inventory::Candidate;
-use crate::template::{Plan, Selection, Target};
-use crate::world::{FaultError, Kind};
+use crate::targets::apis::ServiceClient;
+use crate::targets::inventory::TargetCandidate;
+use crate::template::{ExperimentDefinition, SelectionMode, TemplateTarget};
 
 /// The most resources that one FIS target may select. Each is monitored separately, and its result is kept in the catalog.
 const RESOURCES_MAX: usize = 20;
@@ -23,9 +23,9 @@ const NAMED_MAX: usize = 5;
 
 /// Resolves each FIS target that an action of the experiment uses to its resources.
 pub(crate) async fn resolve(
-    apis: &Apis<'_>,
-    plan: &Plan,
-) -> Result<BTreeMap<String, Vec<Resolved>>, FaultError> {
+    apis: &ServiceClient<'_>,
+    plan: &ExperimentDefinition,
+) -> Result<BTreeMap<String, Vec<ResolvedTarget>>, FaultError> {
     let mut resolved = BTreeMap::new();
     for (name, target) in &plan.targets {
         let mut actions = plan.actions.values();
@@ -57,7 +57,10 @@ pub(crate) async fn resolve(
 }
 
 /// The ARNs of all resources that match an FIS target's tags and filters at present, ignoring its zones and selection mode.
-pub(crate) async fn reachable(apis: &Apis<'_>, target: &Target) -> Result<Vec<String>, Refused> {
+pub(crate) async fn reachable(
+    apis: &ServiceClient<'_>,
+    target: &TemplateTarget,
+) -> Result<Vec<String>, ServiceErrorResponse> {
     let Some(known) = offerings::resource_type(&target.resource_type) else {
         return Ok(Vec::new());
     };
@@ -68,7 +71,7 @@ pub(crate) async fn reachable(apis: &Apis<'_>, target: &Target) -> Result<Vec<St
         .collect())
 }
 
-fn has_traits(target: &Target, candidate: &Candidate) -> bool {
+fn has_traits(target: &TemplateTarget, candidate: &TargetCandidate) -> bool {
     target
         .resource_tags
         .iter()
@@ -82,13 +85,13 @@ fn has_traits(target: &Target, candidate: &Candidate) -> bool {
 
 /// Selects the first resources that match an FIS target. An error's text continues a sentence that begins with the target's name.
 fn select(
-    target: &Target,
+    target: &TemplateTarget,
     known: &ResourceType,
-    all: &[Candidate],
+    all: &[TargetCandidate],
     zones: &[ZoneName],
-) -> Result<Vec<Resolved>, String> {
-    let is_named = |arn: &String, candidate: &Candidate| match known.kind {
-        Kind::GlobalTable => *arn == candidate.arn,
+) -> Result<Vec<ResolvedTarget>, String> {
+    let is_named = |arn: &String, candidate: &TargetCandidate| match known.kind {
+        TargetKind::GlobalTable => *arn == candidate.arn,
         _ => arn.eq_ignore_ascii_case(&candidate.arn),
     };
     let arns = &target.resource_arns;
@@ -97,18 +100,18 @@ fn select(
         return Err(format!("names {arn}, which does not exist. {existing}"));
     }
     let wanted = wanted_zones(target, known.kind, zones)?;
-    let matches = |candidate: &&Candidate| {
+    let matches = |candidate: &&TargetCandidate| {
         let is_there = |zone: &ZoneName| candidate.zones.iter().any(|z| z == zone.as_str());
         (arns.is_empty() || arns.iter().any(|arn| is_named(arn, candidate)))
             && has_traits(target, candidate)
             && (wanted.is_empty() || wanted.iter().any(is_there))
     };
-    let mut found: Vec<&Candidate> = all.iter().filter(matches).collect();
+    let mut found: Vec<&TargetCandidate> = all.iter().filter(matches).collect();
     match target.selection() {
-        Some(Selection::Count(count)) => found.truncate(count),
+        Some(SelectionMode::Count(count)) => found.truncate(count),
         // Round the percentage of resources down, as AWS does.
-        Some(Selection::Percent(percent)) => found.truncate(found.len() * percent / 100),
-        Some(Selection::All) | None => {}
+        Some(SelectionMode::Percent(percent)) => found.truncate(found.len() * percent / 100),
+        Some(SelectionMode::All) | None => {}
     }
     if found.len() > RESOURCES_MAX {
         let count = found.len();
@@ -117,8 +120,8 @@ fn select(
         ));
     }
     found.sort_by_key(|candidate| &candidate.arn);
-    let has_zone = known.kind == Kind::ReplicationGroup;
-    let resolved = found.into_iter().map(|candidate| Resolved {
+    let has_zone = known.kind == TargetKind::ReplicationGroup;
+    let resolved = found.into_iter().map(|candidate| ResolvedTarget {
         kind: known.kind,
         id: candidate.id.clone(),
         arn: candidate.arn.clone(),
@@ -129,12 +132,16 @@ fn select(
 }
 
 /// The Availability Zones to which an FIS target's parameter restricts it; empty for any zone.
-fn wanted_zones(target: &Target, kind: Kind, zones: &[ZoneName]) -> Result<Vec<ZoneName>, String> {
+fn wanted_zones(
+    target: &TemplateTarget,
+    kind: TargetKind,
+    zones: &[ZoneName],
+) -> Result<Vec<ZoneName>, String> {
     let Some(named) = target.parameters.values().next() else {
         return Ok(Vec::new());
     };
     let names = match kind {
-        Kind::ReplicationGroup => vec![named.as_str()],
+        TargetKind::ReplicationGroup => vec![named.as_str()],
         _ if named.eq_ignore_ascii_case("all") => Vec::new(),
         _ => named.split(',').map(str::trim).collect(),
     };
@@ -151,7 +158,7 @@ fn wanted_zones(target: &Target, kind: Kind, zones: &[ZoneName]) -> Result<Vec<Z
     names.into_iter().map(find).collect()
 }
 
-fn existing(known: &ResourceType, all: &[Candidate]) -> String {
+fn existing(known: &ResourceType, all: &[TargetCandidate]) -> String {
     let mut arns: Vec<&str> = all.iter().map(|c| c.arn.as_str()).collect();
     arns.sort_unstable();
     let named = listed(arns.into_iter().take(NAMED_MAX));
@@ -173,13 +180,13 @@ mod tests {
         for (key, value) in more.as_object().unwrap() {
             target[key] = value.clone();
         }
-        let candidate = |id: &str, team: &str, zone: &str, engine: &str| Candidate {
+        let candidate = |id: &str, team: &str, zone: &str, engine: &str| TargetCandidate {
             id: id.to_owned(),
             arn: format!("arn:{id}"),
             tags: [(String::from("team"), team.to_owned())].into(),
             zones: vec![format!("us-east-1{zone}")],
             described: json!({"Engine": engine, "Id": id}),
-            ..Candidate::default()
+            ..TargetCandidate::default()
         };
         let all = [
             candidate("p", "x", "a", "mysql"),

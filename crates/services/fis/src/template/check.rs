@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_wire::frame::{Refusal, require};
+use quorate_wire::frame::{ApiCallError, require};
 
 use crate::alarms::alarm_name;
-use crate::offerings::{self, ACTIONS, Parameter, RESOURCE_TYPES, is_foreign, listed};
-use crate::template::record::{Action, Plan, Target};
+use crate::offerings::{self, ACTIONS, ParameterDefinition, RESOURCE_TYPES, is_foreign, listed};
+use crate::template::record::{ExperimentDefinition, TemplateAction, TemplateTarget};
 
 /// AWS's quotas on a template's contents.
 const ACTIONS_MAX: usize = 20;
@@ -15,8 +15,8 @@ const NAME_CHARS_MAX: usize = 64;
 /// The size limit of an experiment's definition. Every process of a region holds a copy of the catalog.
 const PLAN_BYTES_MAX: usize = 32 << 10;
 
-impl Plan {
-    pub(crate) fn check(&self) -> Result<(), Refusal> {
+impl ExperimentDefinition {
+    pub(crate) fn check(&self) -> Result<(), ApiCallError> {
         let bytes = serde_json::to_vec(self)
             .expect("a plan is plain data")
             .len();
@@ -45,7 +45,7 @@ impl Plan {
         self.check_order()
     }
 
-    fn check_options(&self) -> Result<(), Refusal> {
+    fn check_options(&self) -> Result<(), ApiCallError> {
         let options = &self.experiment_options;
         require(options.account_targeting == "single-account", || {
             String::from("Quorate has one account, so accountTargeting must be single-account.")
@@ -56,7 +56,7 @@ impl Plan {
         })
     }
 
-    fn check_stop_conditions(&self) -> Result<(), Refusal> {
+    fn check_stop_conditions(&self) -> Result<(), ApiCallError> {
         let count = self.stop_conditions.len();
         require((1..=STOP_CONDITIONS_MAX).contains(&count), || {
             format!(
@@ -77,11 +77,11 @@ impl Plan {
         Ok(())
     }
 
-    fn check_action(&self, name: &str, action: &Action) -> Result<(), Refusal> {
+    fn check_action(&self, name: &str, action: &TemplateAction) -> Result<(), ApiCallError> {
         let mut types = BTreeMap::new();
         for (key, target) in &action.targets {
             let found = self.targets.get(target).ok_or_else(|| {
-                Refusal::Invalid(format!(
+                ApiCallError::Invalid(format!(
                     "The action {name} names the target {target}, which the template does not define."
                 ))
             })?;
@@ -113,7 +113,7 @@ impl Plan {
     }
 
     /// Checks that the actions' `startAfter` dependencies can all be satisfied.
-    fn check_order(&self) -> Result<(), Refusal> {
+    fn check_order(&self) -> Result<(), ApiCallError> {
         let mut started = BTreeSet::new();
         for _ in 0..self.actions.len() {
             for (name, action) in &self.actions {
@@ -132,7 +132,7 @@ impl Plan {
     }
 }
 
-fn check_values(name: &str, action: &Action) -> Result<(), Refusal> {
+fn check_values(name: &str, action: &TemplateAction) -> Result<(), ApiCallError> {
     for (parameter, value) in &action.parameters {
         let items = action.list(parameter);
         let (holds, wanted) = match parameter.as_str() {
@@ -157,7 +157,7 @@ fn check_values(name: &str, action: &Action) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn check_target(name: &str, target: &Target) -> Result<(), Refusal> {
+fn check_target(name: &str, target: &TemplateTarget) -> Result<(), ApiCallError> {
     require(target.selection().is_some(), || {
         format!(
             "The selectionMode of the target {name} must be ALL, COUNT(n) or PERCENT(n), not '{}'.",
@@ -168,7 +168,7 @@ fn check_target(name: &str, target: &Target) -> Result<(), Refusal> {
         return Ok(());
     }
     let known = offerings::resource_type(&target.resource_type).ok_or_else(|| {
-        Refusal::Invalid(format!(
+        ApiCallError::Invalid(format!(
             "The target {name} has the resourceType {}. Quorate offers {}.",
             target.resource_type,
             listed(RESOURCE_TYPES.iter().map(|known| known.name))
@@ -190,8 +190,8 @@ fn check_target(name: &str, target: &Target) -> Result<(), Refusal> {
 fn check_parameters(
     name: &str,
     given: &BTreeMap<String, String>,
-    known: &[Parameter],
-) -> Result<(), Refusal> {
+    known: &[ParameterDefinition],
+) -> Result<(), ApiCallError> {
     for key in given.keys() {
         require(known.iter().any(|parameter| parameter.name == key), || {
             let known = listed(known.iter().map(|parameter| parameter.name));
@@ -228,7 +228,7 @@ mod tests {
             },
         });
         *plan.pointer_mut(pointer).unwrap() = value;
-        let plan: Plan = serde_json::from_value(plan).unwrap();
+        let plan: ExperimentDefinition = serde_json::from_value(plan).unwrap();
         plan.check().map_err(|refusal| refusal.to_string())
     }
 

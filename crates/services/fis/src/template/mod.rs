@@ -3,4 +3,6 @@
 mod check;
 mod record;
 
-pub(crate) use record::{Action, Plan, Selection, Target, Template};
+pub(crate) use record::{
+    ExperimentDefinition, ExperimentTemplate, SelectionMode, TemplateAction, TemplateTarget,
+};

@@ -15,8 +15,8 @@ const DURATION_MAX: Duration = Duration::from_secs(12 * 3_600);
 
 /// An FIS experiment template. Its catalog id is the template's id, as in `EXT1a2b3c4d5e6f7a8b`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Template {
-    pub(crate) plan: Plan,
+pub(crate) struct ExperimentTemplate {
+    pub(crate) plan: ExperimentDefinition,
     pub(crate) tags: TagMap,
     pub(crate) created_at: UnixMillis,
     pub(crate) updated_at: UnixMillis,
@@ -24,7 +24,7 @@ pub(crate) struct Template {
     pub(crate) request_digest: String,
 }
 
-impl Record for Template {
+impl Record for ExperimentTemplate {
     const TABLE: &'static str = "fis/template";
     const VERSION: u32 = 1;
 }
@@ -32,15 +32,15 @@ impl Record for Template {
 /// An experiment's definition. Each experiment keeps a copy.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Plan {
+pub(crate) struct ExperimentDefinition {
     pub(crate) description: String,
     pub(crate) role_arn: String,
     pub(crate) stop_conditions: Vec<StopCondition>,
     #[serde(default)]
-    pub(crate) targets: BTreeMap<String, Target>,
-    pub(crate) actions: BTreeMap<String, Action>,
+    pub(crate) targets: BTreeMap<String, TemplateTarget>,
+    pub(crate) actions: BTreeMap<String, TemplateAction>,
     #[serde(default)]
-    pub(crate) experiment_options: Options,
+    pub(crate) experiment_options: ExperimentOptions,
     /// The FIS template's `logConfiguration`. It is stored and returned, but has no effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) log_configuration: Option<Value>,
@@ -58,14 +58,14 @@ pub(crate) struct StopCondition {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(crate) struct Options {
+pub(crate) struct ExperimentOptions {
     pub(crate) account_targeting: String,
     pub(crate) empty_target_resolution_mode: String,
 }
 
-impl Default for Options {
-    fn default() -> Options {
-        Options {
+impl Default for ExperimentOptions {
+    fn default() -> ExperimentOptions {
+        ExperimentOptions {
             account_targeting: String::from("single-account"),
             empty_target_resolution_mode: String::from("fail"),
         }
@@ -74,7 +74,7 @@ impl Default for Options {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Target {
+pub(crate) struct TemplateTarget {
     pub(crate) resource_type: String,
     pub(crate) selection_mode: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -82,20 +82,20 @@ pub(crate) struct Target {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) resource_tags: TagMap,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) filters: Vec<Filter>,
+    pub(crate) filters: Vec<TargetFilter>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) parameters: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Filter {
+pub(crate) struct TargetFilter {
     pub(crate) path: String,
     pub(crate) values: Vec<String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Action {
+pub(crate) struct TemplateAction {
     pub(crate) action_id: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) description: Option<String>,
@@ -110,13 +110,13 @@ pub(crate) struct Action {
 
 /// An FIS target's selection mode: how many of the matching resources get the fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Selection {
+pub(crate) enum SelectionMode {
     All,
     Count(usize),
     Percent(usize),
 }
 
-impl Plan {
+impl ExperimentDefinition {
     pub(crate) fn skips_empty_targets(&self) -> bool {
         self.experiment_options.empty_target_resolution_mode == "skip"
     }
@@ -128,22 +128,22 @@ impl Plan {
     }
 }
 
-impl Target {
+impl TemplateTarget {
     /// Parses an FIS target's `selectionMode`: `ALL`, `COUNT(n)` or `PERCENT(n)`. None if it is invalid.
-    pub(crate) fn selection(&self) -> Option<Selection> {
+    pub(crate) fn selection(&self) -> Option<SelectionMode> {
         if self.selection_mode == "ALL" {
-            return Some(Selection::All);
+            return Some(SelectionMode::All);
         }
         let (word, number) = self.selection_mode.strip_suffix(')')?.split_once('(')?;
         match (word, number.parse().ok()?) {
-            ("COUNT", count @ 1..) => Some(Selection::Count(count)),
-            ("PERCENT", percent @ 1..=100) => Some(Selection::Percent(percent)),
+            ("COUNT", count @ 1..) => Some(SelectionMode::Count(count)),
+            ("PERCENT", percent @ 1..=100) => Some(SelectionMode::Percent(percent)),
             _ => None,
         }
     }
 }
 
-impl Action {
+impl TemplateAction {
     /// The FIS action's duration parameter; none if it is missing or invalid.
     pub(crate) fn duration(&self) -> Option<Duration> {
         let text = self.parameters.get("duration")?;

@@ -1,13 +1,13 @@
 //! Maps IAM's API actions to their handlers.
 
-use crate::account::Account;
+use crate::account::AccountSnapshot;
 use crate::api::model::Op;
-use crate::api::request::{Reply, Request};
+use crate::api::request::{IamRequest, Reply};
 use crate::api::{entities, keys, policies, simulate};
 
-type Handler = fn(&Request<'_>, &mut Account) -> Reply;
+type ActionHandler = fn(&IamRequest<'_>, &mut AccountSnapshot) -> Reply;
 
-pub(super) fn handler(action: Op) -> Handler {
+pub(super) fn handler(action: Op) -> ActionHandler {
     match action {
         Op::CreateUser | Op::CreateGroup | Op::CreateRole | Op::CreatePolicy => entities::create,
         Op::GetUser | Op::GetGroup | Op::GetRole | Op::GetPolicy => entities::get,

@@ -1,32 +1,32 @@
 //! The lifecycle operations of users, groups, roles and managed policies.
 
 use quorate_base::UnixMillis;
-use quorate_policy::Kind as PolicyKind;
-use quorate_wire::xml::Element;
+use quorate_policy::PolicyDocumentKind as PolicyKind;
+use quorate_wire::xml::XmlElement;
 
-use crate::account::Account;
+use crate::account::AccountSnapshot;
 use crate::api::model::Op;
 use crate::api::policies::{MANAGED_SIZE_MAX, TRUST_SIZE_MAX};
-use crate::api::request::{Reply, Request, encoded};
+use crate::api::request::{IamRequest, Reply, encoded};
 use crate::api::request::{read_policy, read_tags};
 use crate::error::{IamError, Result, require, within};
-use crate::model::{Entity, Kind};
+use crate::model::{EntityKind, IamEntity};
 
-fn tag_member((key, value): (&String, &String)) -> Element {
-    Element::new("member")
+fn tag_member((key, value): (&String, &String)) -> XmlElement {
+    XmlElement::new("member")
         .field("Key", key)
         .field("Value", value)
 }
 
-fn shape(element: &'static str, entity: &Entity, account: &Account) -> Element {
+fn shape(element: &'static str, entity: &IamEntity, account: &AccountSnapshot) -> XmlElement {
     let words = entity.kind.words();
     let arn = entity.arn();
     let boundary = |arn| {
-        Element::new("PermissionsBoundary")
+        XmlElement::new("PermissionsBoundary")
             .field("PermissionsBoundaryType", "Policy")
             .field("PermissionsBoundaryArn", arn)
     };
-    let shared = Element::new(element)
+    let shared = XmlElement::new(element)
         .field(words.name, &entity.name)
         .field(words.id, &entity.id)
         .field("Arn", &arn)
@@ -35,14 +35,14 @@ fn shape(element: &'static str, entity: &Entity, account: &Account) -> Element {
         .field_if("Description", entity.description.as_ref())
         .with_all(entity.boundary.as_ref().map(boundary))
         .with_all(
-            (!entity.tags.is_empty()).then(|| Element::list("Tags", &entity.tags, tag_member)),
+            (!entity.tags.is_empty()).then(|| XmlElement::list("Tags", &entity.tags, tag_member)),
         );
     match entity.kind {
-        Kind::User | Kind::Group => shared,
-        Kind::Role => shared
+        EntityKind::User | EntityKind::Group => shared,
+        EntityKind::Role => shared
             .field("AssumeRolePolicyDocument", encoded(&entity.trust))
             .field("MaxSessionDuration", entity.session_s_max),
-        Kind::Policy => shared
+        EntityKind::Policy => shared
             .field("DefaultVersionId", format!("v{}", entity.default_version))
             .field("IsAttachable", true)
             .field(
@@ -67,10 +67,10 @@ fn shape(element: &'static str, entity: &Entity, account: &Account) -> Element {
 }
 
 fn page_of(
-    request: &Request<'_>,
-    account: &Account,
-    kind: Kind,
-    is_wanted: impl Fn(&Entity) -> bool,
+    request: &IamRequest<'_>,
+    account: &AccountSnapshot,
+    kind: EntityKind,
+    is_wanted: impl Fn(&IamEntity) -> bool,
 ) -> Reply {
     let wanted = account.all().filter(|it| it.kind == kind && is_wanted(it));
     request.page(
@@ -79,7 +79,7 @@ fn page_of(
     )
 }
 
-fn read_settings(request: &Request<'_>, entity: &mut Entity) -> Result<()> {
+fn read_settings(request: &IamRequest<'_>, entity: &mut IamEntity) -> Result<()> {
     if let Some(text) = request.input.description.text() {
         require(
             text.chars().count() <= 1_000,
@@ -97,10 +97,10 @@ fn read_settings(request: &Request<'_>, entity: &mut Entity) -> Result<()> {
     Ok(())
 }
 
-pub(super) fn create(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn create(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let kind = request.kind;
     let input = request.input;
-    let mut entity = Entity::new(
+    let mut entity = IamEntity::new(
         kind,
         request.caller.account.as_str(),
         input.path.non_empty().unwrap_or("/"),
@@ -108,18 +108,20 @@ pub(super) fn create(request: &Request<'_>, account: &mut Account) -> Reply {
     );
     entity.tags = read_tags(&request.input.tags)?;
     read_settings(request, &mut entity)?;
-    if let (Kind::User | Kind::Role, Some(arn)) = (kind, input.permissions_boundary.non_empty()) {
-        entity.boundary = Some(account.by_arn(Kind::Policy, arn)?.arn());
+    if let (EntityKind::User | EntityKind::Role, Some(arn)) =
+        (kind, input.permissions_boundary.non_empty())
+    {
+        entity.boundary = Some(account.by_arn(EntityKind::Policy, arn)?.arn());
     }
     match kind {
-        Kind::Role => {
+        EntityKind::Role => {
             entity.trust = read_policy(
                 &request.input.assume_role_policy_document,
                 PolicyKind::Trust,
                 TRUST_SIZE_MAX,
             )?
         }
-        Kind::Policy => entity.add_version(
+        EntityKind::Policy => entity.add_version(
             read_policy(
                 &request.input.policy_document,
                 PolicyKind::Identity,
@@ -127,7 +129,7 @@ pub(super) fn create(request: &Request<'_>, account: &mut Account) -> Reply {
             )?,
             true,
         ),
-        Kind::User | Kind::Group => {}
+        EntityKind::User | EntityKind::Group => {}
     }
     within(account.entities.len() + 1, "EntitiesPerAccount", 5_000)?;
     let answer = shape(kind.words().noun, &entity, account);
@@ -135,11 +137,11 @@ pub(super) fn create(request: &Request<'_>, account: &mut Account) -> Reply {
     Ok(vec![answer])
 }
 
-pub(super) fn get(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn get(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let caller = &request.caller.permissions;
-    if request.kind == Kind::User && request.name().is_err() && caller.is_root() {
+    if request.kind == EntityKind::User && request.name().is_err() && caller.is_root() {
         return Ok(vec![
-            Element::new("User")
+            XmlElement::new("User")
                 .field("UserId", &caller.id)
                 .field("Arn", &caller.arn)
                 .field("CreateDate", UnixMillis(0)),
@@ -147,22 +149,22 @@ pub(super) fn get(request: &Request<'_>, account: &mut Account) -> Reply {
     }
     let entity = request.entity(account)?;
     let mut answer = vec![shape(entity.kind.words().noun, entity, account)];
-    if entity.kind == Kind::Group {
-        answer.extend(page_of(request, account, Kind::User, |user| {
+    if entity.kind == EntityKind::Group {
+        answer.extend(page_of(request, account, EntityKind::User, |user| {
             user.groups.contains(&entity.id)
         })?);
     }
     Ok(answer)
 }
 
-fn is_attached(policy: &Entity, account: &Account) -> bool {
+fn is_attached(policy: &IamEntity, account: &AccountSnapshot) -> bool {
     let arn = policy.arn();
     account
         .all()
         .any(|it| it.attached.contains(&arn) || it.boundary.as_ref() == Some(&arn))
 }
 
-pub(super) fn list(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn list(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let input = request.input;
     let scope = input.scope.non_empty().unwrap_or("All");
     let only_attached =
@@ -178,7 +180,7 @@ pub(super) fn list(request: &Request<'_>, account: &mut Account) -> Reply {
     })
 }
 
-pub(super) fn delete(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn delete(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let entity = request.own_entity(account)?;
     let steps = [
         (!entity.keys.is_empty(), "delete access keys"),
@@ -200,7 +202,7 @@ pub(super) fn delete(request: &Request<'_>, account: &mut Account) -> Reply {
     Ok(Vec::new())
 }
 
-pub(super) fn renamed(request: &Request<'_>, entity: &Entity) -> Entity {
+pub(super) fn renamed(request: &IamRequest<'_>, entity: &IamEntity) -> IamEntity {
     let name = request
         .input
         .new_user_name
@@ -208,7 +210,7 @@ pub(super) fn renamed(request: &Request<'_>, entity: &Entity) -> Entity {
         .or(request.input.new_group_name.non_empty())
         .unwrap_or(&entity.name)
         .to_owned();
-    Entity {
+    IamEntity {
         name,
         path: request
             .input
@@ -220,19 +222,19 @@ pub(super) fn renamed(request: &Request<'_>, entity: &Entity) -> Entity {
     }
 }
 
-pub(super) fn rename(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn rename(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let entity = request.own_entity(account)?;
     account.remove(&entity);
     account.insert(renamed(request, &entity))?;
     Ok(Vec::new())
 }
 
-pub(super) fn update_role(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn update_role(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     request.edit(account, |role| read_settings(request, role))?;
     get(request, account)
 }
 
-pub(super) fn tag(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn tag(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let tags = read_tags(&request.input.tags)?;
     request.edit(account, |entity| {
         entity
@@ -243,7 +245,7 @@ pub(super) fn tag(request: &Request<'_>, account: &mut Account) -> Reply {
     })
 }
 
-pub(super) fn untag(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn untag(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let keys = request.input.tag_keys.items();
     request.edit(account, |entity| {
         entity
@@ -253,7 +255,7 @@ pub(super) fn untag(request: &Request<'_>, account: &mut Account) -> Reply {
     })
 }
 
-pub(super) fn list_tags(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn list_tags(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     request.page(
         "Tags",
         request
@@ -264,10 +266,10 @@ pub(super) fn list_tags(request: &Request<'_>, account: &mut Account) -> Reply {
     )
 }
 
-pub(super) fn change_membership(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn change_membership(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let group = request.entity(account)?.id.clone();
     let mut user = account
-        .get(Kind::User, request.input.user_name.required_text()?)?
+        .get(EntityKind::User, request.input.user_name.required_text()?)?
         .clone();
     if request.action == Op::AddUserToGroup {
         user.groups.insert(group);
@@ -279,9 +281,9 @@ pub(super) fn change_membership(request: &Request<'_>, account: &mut Account) ->
     Ok(Vec::new())
 }
 
-pub(super) fn list_groups_of(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn list_groups_of(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let user = request.entity(account)?;
-    page_of(request, account, Kind::Group, |group| {
+    page_of(request, account, EntityKind::Group, |group| {
         user.groups.contains(&group.id)
     })
 }

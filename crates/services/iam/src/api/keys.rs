@@ -1,17 +1,17 @@
 //! Users' access keys, which are their only credentials.
 
 use quorate_wire::model::Operations;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::account::Account;
-use crate::api::request::{Reply, Request};
+use crate::account::AccountSnapshot;
+use crate::api::request::{IamRequest, Reply};
 use crate::error::{IamError, require, within};
-use crate::model::Entity;
+use crate::model::IamEntity;
 
-fn shape(element: &'static str, user: &Entity, id: &str) -> Element {
+fn shape(element: &'static str, user: &IamEntity, id: &str) -> XmlElement {
     let key = &user.keys[id];
     let status = if key.is_active { "Active" } else { "Inactive" };
-    Element::new(element)
+    XmlElement::new(element)
         .field("UserName", &user.name)
         .field("AccessKeyId", id)
         .field("Status", status)
@@ -22,7 +22,7 @@ fn missing(id: &str) -> IamError {
     IamError::NotFound("access key", id.to_owned())
 }
 
-pub(super) fn create(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn create(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let mut user = request.own_entity(account)?;
     let id = user.add_key();
     within(user.keys.len(), "AccessKeysPerUser", 2)?;
@@ -31,7 +31,7 @@ pub(super) fn create(request: &Request<'_>, account: &mut Account) -> Reply {
     Ok(vec![answer])
 }
 
-pub(super) fn list(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn list(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let user = request.entity(account)?;
     request.page(
         "AccessKeyMetadata",
@@ -39,7 +39,7 @@ pub(super) fn list(request: &Request<'_>, account: &mut Account) -> Reply {
     )
 }
 
-pub(super) fn update(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn update(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let id = request.input.access_key_id.required_text()?;
     let status = request.input.status.required_text()?;
     require(
@@ -54,7 +54,7 @@ pub(super) fn update(request: &Request<'_>, account: &mut Account) -> Reply {
     })
 }
 
-pub(super) fn delete(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn delete(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let id = request.input.access_key_id.required_text()?;
     request.edit(account, |user| {
         user.keys.remove(id).map(drop).ok_or_else(|| missing(id))
@@ -63,7 +63,10 @@ pub(super) fn delete(request: &Request<'_>, account: &mut Account) -> Reply {
 
 /// Lists credentials other than access keys. None can be created here, but Terraform lists them before it deletes a user or a
 /// role.
-pub(super) fn list_other_credentials(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn list_other_credentials(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> Reply {
     if request.name().is_ok() {
         request.entity(account)?;
     }
@@ -74,12 +77,12 @@ pub(super) fn list_other_credentials(request: &Request<'_>, account: &mut Accoun
         .trim_start_matches("Signing")
         .trim_end_matches("ForRole");
     Ok(vec![
-        Element::new(list.to_owned()),
-        Element::text("IsTruncated", false),
+        XmlElement::new(list.to_owned()),
+        XmlElement::text("IsTruncated", false),
     ])
 }
 
-pub(super) fn no_login_profile(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn no_login_profile(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     Err(IamError::NotFound(
         "login profile",
         request.entity(account)?.name.clone(),

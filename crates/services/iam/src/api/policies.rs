@@ -1,13 +1,13 @@
 //! Inline policies, attachments, boundaries, and the versions of managed policies. The quotas are AWS's highest.
 
-use quorate_policy::Kind as PolicyKind;
-use quorate_wire::xml::Element;
+use quorate_policy::PolicyDocumentKind as PolicyKind;
+use quorate_wire::xml::XmlElement;
 
-use crate::account::{Account, check_name};
-use crate::api::request::{Reply, Request, encoded, size_of_policy};
+use crate::account::{AccountSnapshot, check_name};
+use crate::api::request::{IamRequest, Reply, encoded, size_of_policy};
 use crate::api::request::{read_policy, truncation};
 use crate::error::{IamError, Result, within};
-use crate::model::{Entity, Kind};
+use crate::model::{EntityKind, IamEntity};
 
 pub(super) const MANAGED_SIZE_MAX: usize = 6_144;
 pub(super) const TRUST_SIZE_MAX: usize = 4_096;
@@ -18,7 +18,7 @@ fn missing(name: &str) -> IamError {
     IamError::NotFound("policy", name.to_owned())
 }
 
-pub(super) fn put_trust(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn put_trust(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     request.edit(account, |role| {
         role.trust = read_policy(
             &request.input.policy_document,
@@ -29,7 +29,7 @@ pub(super) fn put_trust(request: &Request<'_>, account: &mut Account) -> Reply {
     })
 }
 
-pub(super) fn put_inline(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn put_inline(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let name = request.input.policy_name.required_text()?;
     check_name(name, 128)?;
     let document = read_policy(
@@ -51,18 +51,18 @@ pub(super) fn put_inline(request: &Request<'_>, account: &mut Account) -> Reply 
     })
 }
 
-pub(super) fn get_inline(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn get_inline(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let entity = request.entity(account)?;
     let name = request.input.policy_name.required_text()?;
     let document = entity.inline.get(name).ok_or_else(|| missing(name))?;
     Ok(vec![
-        Element::text(entity.kind.words().name, &entity.name),
-        Element::text("PolicyName", name),
-        Element::text("PolicyDocument", encoded(document)),
+        XmlElement::text(entity.kind.words().name, &entity.name),
+        XmlElement::text("PolicyName", name),
+        XmlElement::text("PolicyDocument", encoded(document)),
     ])
 }
 
-pub(super) fn delete_inline(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn delete_inline(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let name = request.input.policy_name.required_text()?;
     request.edit(account, |entity| {
         entity
@@ -73,20 +73,23 @@ pub(super) fn delete_inline(request: &Request<'_>, account: &mut Account) -> Rep
     })
 }
 
-pub(super) fn list_inline(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn list_inline(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     request.page(
         "PolicyNames",
         request
             .entity(account)?
             .inline
             .keys()
-            .map(|name| (name, Element::text("member", name))),
+            .map(|name| (name, XmlElement::text("member", name))),
     )
 }
 
-pub(super) fn attach(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn attach(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let arn = account
-        .by_arn(Kind::Policy, request.input.policy_arn.required_text()?)?
+        .by_arn(
+            EntityKind::Policy,
+            request.input.policy_arn.required_text()?,
+        )?
         .arn();
     request.edit(account, |entity| {
         entity.attached.insert(arn);
@@ -94,7 +97,7 @@ pub(super) fn attach(request: &Request<'_>, account: &mut Account) -> Reply {
     })
 }
 
-pub(super) fn detach(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn detach(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let arn = request.input.policy_arn.required_text()?;
     request.edit(account, |entity| {
         entity
@@ -105,7 +108,7 @@ pub(super) fn detach(request: &Request<'_>, account: &mut Account) -> Reply {
     })
 }
 
-pub(super) fn list_attached(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn list_attached(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let prefix = format!(
         ":policy{}",
         request.input.path_prefix.non_empty().unwrap_or("/")
@@ -116,7 +119,7 @@ pub(super) fn list_attached(request: &Request<'_>, account: &mut Account) -> Rep
         .iter()
         .filter(|arn| arn.contains(&prefix));
     let member = |arn: &str| {
-        Element::new("member")
+        XmlElement::new("member")
             .field("PolicyArn", arn)
             .field_if("PolicyName", arn.rsplit('/').next())
     };
@@ -124,10 +127,10 @@ pub(super) fn list_attached(request: &Request<'_>, account: &mut Account) -> Rep
 }
 
 /// Lists the entities that use a managed policy. Without `MaxItems`, all come on one page.
-pub(super) fn list_holders(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn list_holders(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let arn = request.entity(account)?.arn();
     let input = request.input;
-    let is_wanted = |it: &&Entity| {
+    let is_wanted = |it: &&IamEntity| {
         request.is_holder(it, &arn)
             && input.entity_filter.admits(it.kind.words().noun)
             && it
@@ -137,52 +140,52 @@ pub(super) fn list_holders(request: &Request<'_>, account: &mut Account) -> Repl
     let (page, marker) = request
         .pager(u64::MAX)?
         .cut(account.all().filter(is_wanted).map(|it| (it.arn(), it)));
-    let list = |name, kind: Kind| {
+    let list = |name, kind: EntityKind| {
         let words = kind.words();
-        Element::list(name, page.iter().filter(|it| it.kind == kind), |it| {
-            Element::new("member")
+        XmlElement::list(name, page.iter().filter(|it| it.kind == kind), |it| {
+            XmlElement::new("member")
                 .field(words.name, &it.name)
                 .field(words.id, &it.id)
         })
     };
     let lists = [
-        list("PolicyUsers", Kind::User),
-        list("PolicyGroups", Kind::Group),
-        list("PolicyRoles", Kind::Role),
+        list("PolicyUsers", EntityKind::User),
+        list("PolicyGroups", EntityKind::Group),
+        list("PolicyRoles", EntityKind::Role),
     ];
     Ok(lists.into_iter().chain(truncation(marker)).collect())
 }
 
-pub(super) fn put_boundary(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn put_boundary(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let arn = account
         .by_arn(
-            Kind::Policy,
+            EntityKind::Policy,
             request.input.permissions_boundary.required_text()?,
         )?
         .arn();
-    account.put(Entity {
+    account.put(IamEntity {
         boundary: Some(arn),
         ..request.own_entity(account)?
     });
     Ok(Vec::new())
 }
 
-pub(super) fn delete_boundary(request: &Request<'_>, account: &mut Account) -> Reply {
-    account.put(Entity {
+pub(super) fn delete_boundary(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
+    account.put(IamEntity {
         boundary: None,
         ..request.own_entity(account)?
     });
     Ok(Vec::new())
 }
 
-fn version(element: &'static str, policy: &Entity, number: u32) -> Element {
-    Element::new(element)
+fn version(element: &'static str, policy: &IamEntity, number: u32) -> XmlElement {
+    XmlElement::new(element)
         .field("VersionId", format!("v{number}"))
         .field("IsDefaultVersion", number == policy.default_version)
         .field("CreateDate", policy.versions[&number].0)
 }
 
-fn named_version(request: &Request<'_>, policy: &Entity) -> Result<u32> {
+fn named_version(request: &IamRequest<'_>, policy: &IamEntity) -> Result<u32> {
     let id = request.input.version_id.required_text()?;
     let found = policy
         .versions
@@ -193,7 +196,7 @@ fn named_version(request: &Request<'_>, policy: &Entity) -> Result<u32> {
         .ok_or_else(|| IamError::NotFound("policy version", id.to_owned()))
 }
 
-pub(super) fn create_version(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn create_version(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let document = read_policy(
         &request.input.policy_document,
         PolicyKind::Identity,
@@ -207,7 +210,7 @@ pub(super) fn create_version(request: &Request<'_>, account: &mut Account) -> Re
     Ok(vec![version("PolicyVersion", policy, policy.last_version)])
 }
 
-pub(super) fn get_version(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn get_version(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let policy = request.entity(account)?;
     let number = named_version(request, policy)?;
     Ok(vec![
@@ -217,7 +220,7 @@ pub(super) fn get_version(request: &Request<'_>, account: &mut Account) -> Reply
 }
 
 /// Lists a managed policy's versions, newest first.
-pub(super) fn list_versions(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn list_versions(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let policy = request.entity(account)?;
     request.page(
         "Versions",
@@ -228,7 +231,7 @@ pub(super) fn list_versions(request: &Request<'_>, account: &mut Account) -> Rep
     )
 }
 
-pub(super) fn delete_version(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn delete_version(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     request.edit(account, |policy| {
         let number = named_version(request, policy)?;
         if number == policy.default_version {
@@ -239,7 +242,10 @@ pub(super) fn delete_version(request: &Request<'_>, account: &mut Account) -> Re
     })
 }
 
-pub(super) fn set_default_version(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn set_default_version(
+    request: &IamRequest<'_>,
+    account: &mut AccountSnapshot,
+) -> Reply {
     request.edit(account, |policy| {
         policy.default_version = named_version(request, policy)?;
         Ok(())

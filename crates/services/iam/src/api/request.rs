@@ -7,40 +7,40 @@ use quorate_wire::frame::{Member, Pager, TagList, TagMap};
 use quorate_wire::model::Operations;
 use quorate_wire::tags::check_tag;
 
-use quorate_policy::{Kind as PolicyKind, Policy, Principal};
-use quorate_wire::service::Call;
+use quorate_policy::{Policy, PolicyDocumentKind as PolicyKind, Principal};
+use quorate_wire::service::VerifiedCall;
 use quorate_wire::sigv4::session_token;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::account::Account;
+use crate::account::AccountSnapshot;
 use crate::api::model::{Input, Op};
-use crate::directory::{AccessKey, Directory};
+use crate::directory::{AccessKey, IamDirectory};
 use crate::error::{IamError, Result, require, within};
-use crate::model::{Entity, Kind};
+use crate::model::{EntityKind, IamEntity};
 
-pub(super) type Reply = Result<Vec<Element>>;
+pub(super) type Reply = Result<Vec<XmlElement>>;
 
-pub(super) struct Request<'a> {
+pub(super) struct IamRequest<'a> {
     pub(super) action: Op,
     pub(super) input: &'a Input,
     pub(super) caller: Arc<AccessKey>,
     /// The kind of IAM entity (user, group, role or policy) whose ARN the action is authorized against.
-    pub(super) kind: Kind,
+    pub(super) kind: EntityKind,
 }
 
-impl<'a> Request<'a> {
-    pub(super) fn new(action: Op, input: &'a Input, caller: Arc<AccessKey>) -> Request<'a> {
+impl<'a> IamRequest<'a> {
+    pub(super) fn new(action: Op, input: &'a Input, caller: Arc<AccessKey>) -> IamRequest<'a> {
         let has = |member: &Member<String>| action.signature().has(member.name);
         let kind = match action {
-            Op::ListGroups => Kind::Group,
-            Op::ListRoles => Kind::Role,
-            Op::ListPolicies | Op::CreatePolicy => Kind::Policy,
-            _ if has(&input.group_name) => Kind::Group,
-            _ if has(&input.role_name) => Kind::Role,
-            _ if has(&input.policy_arn) && !has(&input.user_name) => Kind::Policy,
-            _ => Kind::User,
+            Op::ListGroups => EntityKind::Group,
+            Op::ListRoles => EntityKind::Role,
+            Op::ListPolicies | Op::CreatePolicy => EntityKind::Policy,
+            _ if has(&input.group_name) => EntityKind::Group,
+            _ if has(&input.role_name) => EntityKind::Role,
+            _ if has(&input.policy_arn) && !has(&input.user_name) => EntityKind::Policy,
+            _ => EntityKind::User,
         };
-        Request {
+        IamRequest {
             action,
             input,
             caller,
@@ -51,11 +51,11 @@ impl<'a> Request<'a> {
     /// The name of the entity, or a policy's ARN. Some actions are about the caller if they name no user.
     pub(super) fn name(&self) -> Result<&str> {
         let member = match self.kind {
-            Kind::User => &self.input.user_name,
-            Kind::Group => &self.input.group_name,
-            Kind::Role => &self.input.role_name,
-            Kind::Policy if self.action == Op::CreatePolicy => &self.input.policy_name,
-            Kind::Policy => &self.input.policy_arn,
+            EntityKind::User => &self.input.user_name,
+            EntityKind::Group => &self.input.group_name,
+            EntityKind::Role => &self.input.role_name,
+            EntityKind::Policy if self.action == Op::CreatePolicy => &self.input.policy_name,
+            EntityKind::Policy => &self.input.policy_arn,
         };
         let given = member.required_text();
         match &self.caller.permissions.principal {
@@ -75,15 +75,15 @@ impl<'a> Request<'a> {
         }
     }
 
-    pub(super) fn entity<'e>(&self, account: &'e Account) -> Result<&'e Entity> {
+    pub(super) fn entity<'e>(&self, account: &'e AccountSnapshot) -> Result<&'e IamEntity> {
         match self.kind {
-            Kind::Policy => account.by_arn(Kind::Policy, self.name()?),
+            EntityKind::Policy => account.by_arn(EntityKind::Policy, self.name()?),
             kind => account.get(kind, self.name()?),
         }
     }
 
     /// A copy of the IAM entity that the request is to change.
-    pub(super) fn own_entity(&self, account: &Account) -> Result<Entity> {
+    pub(super) fn own_entity(&self, account: &AccountSnapshot) -> Result<IamEntity> {
         match self.entity(account)? {
             entity if entity.account == "aws" => Err(IamError::Denied(
                 "Cannot change policies outside your own account.".into(),
@@ -94,8 +94,8 @@ impl<'a> Request<'a> {
 
     pub(super) fn edit(
         &self,
-        account: &mut Account,
-        change: impl FnOnce(&mut Entity) -> Result<()>,
+        account: &mut AccountSnapshot,
+        change: impl FnOnce(&mut IamEntity) -> Result<()>,
     ) -> Reply {
         let mut entity = self.own_entity(account)?;
         change(&mut entity)?;
@@ -107,12 +107,12 @@ impl<'a> Request<'a> {
     pub(super) fn page(
         &self,
         list: &'static str,
-        items: impl IntoIterator<Item = (impl ToString, Element)>,
+        items: impl IntoIterator<Item = (impl ToString, XmlElement)>,
     ) -> Reply {
         let (page, marker) = self
             .pager(100)?
             .cut(items.into_iter().map(|(key, item)| (key.to_string(), item)));
-        Ok([Element::list(list, page, |item| item)]
+        Ok([XmlElement::list(list, page, |item| item)]
             .into_iter()
             .chain(truncation(marker))
             .collect())
@@ -130,7 +130,7 @@ impl<'a> Request<'a> {
 
     /// Whether a user, group or role uses a managed policy, as an attachment or as a boundary, in the way that `PolicyUsageFilter`
     /// selects.
-    pub(super) fn is_holder(&self, entity: &Entity, policy_arn: &str) -> bool {
+    pub(super) fn is_holder(&self, entity: &IamEntity, policy_arn: &str) -> bool {
         let usage = &self.input.policy_usage_filter;
         (usage.admits("PermissionsPolicy") && entity.attached.contains(policy_arn))
             || (usage.admits("PermissionsBoundary")
@@ -138,17 +138,17 @@ impl<'a> Request<'a> {
     }
 }
 
-pub(super) fn truncation(marker: Option<String>) -> impl Iterator<Item = Element> {
-    [Element::text("IsTruncated", marker.is_some())]
+pub(super) fn truncation(marker: Option<String>) -> impl Iterator<Item = XmlElement> {
+    [XmlElement::text("IsTruncated", marker.is_some())]
         .into_iter()
-        .chain(marker.map(|marker| Element::text("Marker", marker)))
+        .chain(marker.map(|marker| XmlElement::text("Marker", marker)))
 }
 
 /// Finds the caller's access key. With `is_for_tests`, an unknown key is an administrator's.
 pub(super) fn caller_of(
-    directory: &Directory,
+    directory: &IamDirectory,
     is_for_tests: bool,
-    call: &Call,
+    call: &VerifiedCall,
 ) -> Result<Arc<AccessKey>> {
     match directory.find(
         &call.access_key,

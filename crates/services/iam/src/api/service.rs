@@ -2,28 +2,30 @@
 
 use std::sync::Arc;
 
-use quorate_wire::access::{Need, PolicyKind, keys};
-use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
+use quorate_wire::access::{PolicyKind, RequiredPermission, condition_keys};
+use quorate_wire::frame::{
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+};
 use quorate_wire::model::Operations;
-use quorate_wire::service::Side;
+use quorate_wire::service::LocalOrUpstream;
 
-use crate::account::Account;
+use crate::account::AccountSnapshot;
 use crate::api::dispatch::handler;
 use crate::api::entities::renamed;
 use crate::api::model::{Input, Op};
-use crate::api::request::Request;
+use crate::api::request::IamRequest;
 use crate::api::request::{caller_of, read_tags};
-use crate::directory::Directory;
+use crate::directory::IamDirectory;
 use crate::error::CODES;
 use crate::error::{IamError, Result};
-use crate::model::{Entity, Kind};
+use crate::model::{EntityKind, IamEntity};
 
 const NAMESPACE: &str = "https://iam.amazonaws.com/doc/2010-05-08/";
 
 /// IAM, which is the same in every region.
 pub struct IamService {
     /// The store of IAM users, groups, roles and policies.
-    pub directory: Arc<Directory>,
+    pub directory: Arc<IamDirectory>,
     /// Whether this service handles IAM calls even if the `forward` setting has an external endpoint for IAM.
     pub is_preferred: bool,
     /// Whether this is test mode, in which an unknown access key is an administrator's.
@@ -31,8 +33,8 @@ pub struct IamService {
 }
 
 impl IamService {
-    fn read<'a>(&self, parsed: &'a Parsed<'a, Self>) -> Result<Request<'a>> {
-        Ok(Request::new(
+    fn read<'a>(&self, parsed: &'a ParsedCall<'a, Self>) -> Result<IamRequest<'a>> {
+        Ok(IamRequest::new(
             parsed.operation,
             &parsed.input,
             caller_of(&self.directory, self.is_for_tests, parsed.call)?,
@@ -40,14 +42,14 @@ impl IamService {
     }
 }
 
-fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
+fn needs(request: &IamRequest<'_>, account: &AccountSnapshot) -> Result<Vec<RequiredPermission>> {
     let action = request.action;
     let input = request.input;
-    let on = |resource: &str| Need::new(format!("iam:{}", action.name()), resource);
-    let on_entity = |it: &Entity| {
+    let on = |resource: &str| RequiredPermission::new(format!("iam:{}", action.name()), resource);
+    let on_entity = |it: &IamEntity| {
         on(&it.arn())
             .resource_tags(&it.tags)
-            .tags(keys::iam::ResourceTag, &it.tags)
+            .tags(condition_keys::iam::ResourceTag, &it.tags)
     };
     match action {
         Op::ListUsers
@@ -75,8 +77,8 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
     let found = request.entity(account).ok().filter(|_| !creates);
     let mut need = match found {
         Some(entity) => on_entity(entity),
-        None if request.kind == Kind::Policy && !creates => on(name),
-        None => on(&Entity::new(
+        None if request.kind == EntityKind::Policy && !creates => on(name),
+        None => on(&IamEntity::new(
             request.kind,
             request.caller.account.as_str(),
             input.path.non_empty().unwrap_or("/"),
@@ -90,21 +92,21 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
     } else {
         found.and_then(|it| it.boundary.as_deref())
     };
-    need = need.key(keys::iam::PermissionsBoundary, boundary);
+    need = need.key(condition_keys::iam::PermissionsBoundary, boundary);
     need = need
         .key(
-            keys::iam::PolicyARN,
+            condition_keys::iam::PolicyARN,
             input
                 .policy_arn
                 .non_empty()
-                .filter(|_| request.kind != Kind::Policy),
+                .filter(|_| request.kind != EntityKind::Policy),
         )
-        .key(keys::aws::TagKeys, input.tag_keys.items())
+        .key(condition_keys::aws::TagKeys, input.tag_keys.items())
         .request_tags(read_tags(&request.input.tags)?);
     if creates {
         need = need
-            .created_with_request_tags(keys::aws::ResourceTag)
-            .created_with_request_tags(keys::iam::ResourceTag);
+            .created_with_request_tags(condition_keys::aws::ResourceTag)
+            .created_with_request_tags(condition_keys::iam::ResourceTag);
     }
     need = with_documents(need, request);
     let mut needs = vec![need.clone()];
@@ -118,7 +120,7 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
     Ok(needs)
 }
 
-fn with_documents(need: Need, request: &Request<'_>) -> Need {
+fn with_documents(need: RequiredPermission, request: &IamRequest<'_>) -> RequiredPermission {
     let input = request.input;
     let kind = match request.action {
         Op::UpdateAssumeRolePolicy => PolicyKind::Trust,
@@ -130,24 +132,27 @@ fn with_documents(need: Need, request: &Request<'_>) -> Need {
 
 quorate_wire::into_service!(IamService);
 
-impl Api for IamService {
+impl FrameworkApi for IamService {
     const SIGNING_NAME: &'static str = "iam";
-    const FORMAT: Format = Format::Query(NAMESPACE);
-    const CODES: Codes = CODES;
+    const FORMAT: ApiFormat = ApiFormat::Query(NAMESPACE);
+    const CODES: ErrorCodeTable = CODES;
     type Op = Op;
     type Input = Input;
 
     /// Decides whether a call is served here or forwarded. Calls on local entities, such as those of `quorate keys`, stay here.
-    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
+    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
         let entity = || self.read(parsed)?.own_entity(&*self.directory.account()?);
         if self.is_preferred || entity().is_ok() {
-            Side::Here
+            LocalOrUpstream::Here
         } else {
-            Side::There
+            LocalOrUpstream::There
         }
     }
 
-    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+    async fn permissions(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let request = self.read(parsed)?;
         Ok(self
             .directory
@@ -155,7 +160,10 @@ impl Api for IamService {
             .await?)
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
         let request = self.read(parsed)?;
         // Refuse IAM calls with a `GetSessionToken` key, as AWS does without MFA. Otherwise a temporary key could create a
         // permanent one.
@@ -171,7 +179,7 @@ impl Api for IamService {
             );
         }
         let handler = handler(request.action);
-        Ok(Output::Xml(
+        Ok(OperationOutput::Xml(
             self.directory
                 .change(|account| handler(&request, account))
                 .await?,

@@ -4,21 +4,22 @@ use std::sync::Arc;
 
 use quorate_base::UnixMillis;
 use quorate_policy::{
-    Circumstances, Kind as PolicyKind, Named, Need, Permissions, Policy, Principal,
+    CallerPermissions, GlobalConditionContext, NamedPolicy, Policy,
+    PolicyDocumentKind as PolicyKind, Principal, RequiredPermission,
 };
-use quorate_wire::frame::Refusal;
-use quorate_wire::xml::Element;
+use quorate_wire::frame::ApiCallError;
+use quorate_wire::xml::XmlElement;
 
-use crate::account::Account;
+use crate::account::AccountSnapshot;
 use crate::api::model::{Input, Op};
-use crate::api::request::{Reply, Request};
+use crate::api::request::{IamRequest, Reply};
 use crate::error::{IamError, Result, require};
-use crate::model::{Entity, Kind};
+use crate::model::{EntityKind, IamEntity};
 
 /// The work limit of a policy simulation: the number of decisions times the bytes of policy that each one evaluates.
 const WORK_MAX: usize = 256 << 10;
 
-fn given(member: &str, documents: &[String], kind: PolicyKind) -> Result<Vec<Named>> {
+fn given(member: &str, documents: &[String], kind: PolicyKind) -> Result<Vec<NamedPolicy>> {
     require(
         documents.concat().len() <= 65_536,
         "The policies of a simulation have at most 64 KiB.",
@@ -35,7 +36,7 @@ fn given(member: &str, documents: &[String], kind: PolicyKind) -> Result<Vec<Nam
         .collect()
 }
 
-fn permissions(request: &Request<'_>, account: &Account) -> Result<Permissions> {
+fn permissions(request: &IamRequest<'_>, account: &AccountSnapshot) -> Result<CallerPermissions> {
     let input = request.input;
     require(
         input
@@ -47,11 +48,11 @@ fn permissions(request: &Request<'_>, account: &Account) -> Result<Permissions> 
         let arn = request.input.policy_source_arn.required_text()?;
         let found = account
             .all()
-            .find(|it| it.kind != Kind::Policy && it.arn() == arn);
+            .find(|it| it.kind != EntityKind::Policy && it.arn() == arn);
         account.permissions_of(found.ok_or_else(|| IamError::NotFound("entity", arn.to_owned()))?)
     } else {
-        account.permissions_of(&Entity::new(
-            Kind::User,
+        account.permissions_of(&IamEntity::new(
+            EntityKind::User,
             request.caller.account.as_str(),
             "/",
             "simulated",
@@ -77,10 +78,10 @@ fn permissions(request: &Request<'_>, account: &Account) -> Result<Permissions> 
     Ok(permissions)
 }
 
-pub(super) fn simulate(request: &Request<'_>, account: &mut Account) -> Reply {
+pub(super) fn simulate(request: &IamRequest<'_>, account: &mut AccountSnapshot) -> Reply {
     let input = request.input;
     let mut permissions = permissions(request, account)?;
-    let mut need = Need::new("", "").under(
+    let mut need = RequiredPermission::new("", "").under(
         given(
             input.resource_policy.name,
             input
@@ -93,14 +94,14 @@ pub(super) fn simulate(request: &Request<'_>, account: &mut Account) -> Reply {
         .pop()
         .map(|(_, policy)| policy),
     );
-    let mut circumstances = Circumstances {
+    let mut circumstances = GlobalConditionContext {
         now_s: UnixMillis::now().seconds(),
-        ..Circumstances::default()
+        ..GlobalConditionContext::default()
     };
     for entry in input.context_entries.items() {
         let name = entry["ContextKeyName"]
             .as_str()
-            .ok_or(Refusal::Missing("ContextKeyName"))?;
+            .ok_or(ApiCallError::Missing("ContextKeyName"))?;
         let values = entry["ContextKeyValues"]
             .as_array()
             .into_iter()
@@ -150,7 +151,7 @@ pub(super) fn simulate(request: &Request<'_>, account: &mut Account) -> Reply {
             Err(denial) if denial.statement.is_some() => "explicitDeny",
             Err(_) => "implicitDeny",
         };
-        let result = Element::new("member")
+        let result = XmlElement::new("member")
             .field("EvalActionName", action)
             .field("EvalResourceName", resource)
             .field("EvalDecision", decision);

@@ -2,25 +2,27 @@
 
 use std::sync::Arc;
 
-use quorate_wire::access::keys;
+use quorate_wire::access::condition_keys;
 use quorate_wire::error::bad;
-use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
+use quorate_wire::frame::{
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+};
 use quorate_wire::model::Operations;
 
-use quorate_wire::access::{Need, Policy, PolicyKind};
-use quorate_wire::service::Side;
-use quorate_wire::xml::Element;
+use quorate_wire::access::{Policy, PolicyKind, RequiredPermission};
+use quorate_wire::service::LocalOrUpstream;
+use quorate_wire::xml::XmlElement;
 
 use super::sts_model::{Input, Op};
 use crate::AccessKey;
-use crate::account::{Account, check_name};
+use crate::account::{AccountSnapshot, check_name};
 use crate::api::request::Reply;
 use crate::api::request::{caller_of, read_policy, read_tags};
-use crate::directory::Directory;
+use crate::directory::IamDirectory;
 use crate::error::CODES;
 use crate::error::{IamError, Result, require};
-use crate::model::{Entity, Kind, generate_key};
-use crate::session::{Session, TOKEN_BYTES_MAX};
+use crate::model::{EntityKind, IamEntity, generate_key};
+use crate::session::{StsSession, TOKEN_BYTES_MAX};
 
 const NAMESPACE: &str = "https://sts.amazonaws.com/doc/2011-06-15/";
 const HOUR_S: u64 = 3_600;
@@ -28,12 +30,12 @@ const HOUR_S: u64 = 3_600;
 /// The token service. It reads only local catalog views, so it works without a quorum.
 pub struct StsService {
     /// The IAM directory, in which STS looks up access keys and roles.
-    pub directory: Arc<Directory>,
+    pub directory: Arc<IamDirectory>,
     /// Whether this is test mode, in which an unknown access key is an administrator's.
     pub is_for_tests: bool,
 }
 
-struct Request<'a> {
+struct StsRequest<'a> {
     action: Op,
     input: &'a Input,
     caller: Arc<AccessKey>,
@@ -42,12 +44,12 @@ struct Request<'a> {
 impl StsService {
     fn with_request<T>(
         &self,
-        parsed: &Parsed<'_, Self>,
-        work: impl FnOnce(&Request<'_>, &Account) -> Result<T>,
+        parsed: &ParsedCall<'_, Self>,
+        work: impl FnOnce(&StsRequest<'_>, &AccountSnapshot) -> Result<T>,
     ) -> Result<T> {
         let caller = caller_of(&self.directory, self.is_for_tests, parsed.call)?;
         work(
-            &Request {
+            &StsRequest {
                 action: parsed.operation,
                 input: &parsed.input,
                 caller,
@@ -56,20 +58,20 @@ impl StsService {
         )
     }
 
-    fn dispatch(&self, request: &Request<'_>, account: &Account) -> Reply {
+    fn dispatch(&self, request: &StsRequest<'_>, account: &AccountSnapshot) -> Reply {
         let caller = &request.caller.permissions;
         match request.action {
             Op::GetCallerIdentity => Ok(vec![
-                Element::text("Arn", &caller.arn),
-                Element::text("UserId", &caller.id),
-                Element::text("Account", &caller.account),
+                XmlElement::text("Arn", &caller.arn),
+                XmlElement::text("UserId", &caller.id),
+                XmlElement::text("Account", &caller.account),
             ]),
             Op::GetSessionToken => self.session_token(request),
             Op::AssumeRole => assume_role(request, account),
         }
     }
 
-    fn session_token(&self, request: &Request<'_>) -> Reply {
+    fn session_token(&self, request: &StsRequest<'_>) -> Reply {
         let caller = &request.caller;
         if caller.session.is_some() {
             return Err(IamError::Denied(
@@ -81,7 +83,7 @@ impl StsService {
             "Quorate has no MFA devices.",
         )?;
         let seconds = duration(request, 12 * HOUR_S, 36 * HOUR_S)?;
-        let session = Session::begin(
+        let session = StsSession::begin(
             &caller.id,
             if caller.permissions.is_root() {
                 seconds.min(HOUR_S)
@@ -98,7 +100,7 @@ impl StsService {
     }
 }
 
-fn duration(request: &Request<'_>, usual: u64, max: u64) -> Result<u64> {
+fn duration(request: &StsRequest<'_>, usual: u64, max: u64) -> Result<u64> {
     let seconds = request
         .input
         .duration_seconds
@@ -111,11 +113,11 @@ fn duration(request: &Request<'_>, usual: u64, max: u64) -> Result<u64> {
     Ok(seconds)
 }
 
-fn credentials(session: &Session, secret: &str) -> Result<Element> {
+fn credentials(session: &StsSession, secret: &str) -> Result<XmlElement> {
     let token = Some(session.token(secret))
         .filter(|token| token.len() <= TOKEN_BYTES_MAX)
         .ok_or(IamError::PackedTooLarge)?;
-    Ok(Element::new("Credentials")
+    Ok(XmlElement::new("Credentials")
         .field("AccessKeyId", &session.key)
         .field("SecretAccessKey", session.secret_key(secret))
         .field("SessionToken", token)
@@ -123,17 +125,17 @@ fn credentials(session: &Session, secret: &str) -> Result<Element> {
 }
 
 /// Finds the role to assume. As at AWS, a role that does not exist is refused like one that does not trust the caller.
-fn role<'a>(request: &Request<'_>, account: &'a Account) -> Result<&'a Entity> {
+fn role<'a>(request: &StsRequest<'_>, account: &'a AccountSnapshot) -> Result<&'a IamEntity> {
     let caller = &request.caller.permissions.arn;
     let arn = request.input.role_arn.non_empty().unwrap_or("*");
-    account.by_arn(Kind::Role, arn).map_err(|_| {
+    account.by_arn(EntityKind::Role, arn).map_err(|_| {
         IamError::Denied(format!(
             "User: {caller} is not authorized to perform: sts:AssumeRole on resource: {arn:.2048}"
         ))
     })
 }
 
-fn session_of(request: &Request<'_>, role: &Entity) -> Result<Session> {
+fn session_of(request: &StsRequest<'_>, role: &IamEntity) -> Result<StsSession> {
     let input = request.input;
     let before = request
         .caller
@@ -152,7 +154,7 @@ fn session_of(request: &Request<'_>, role: &Entity) -> Result<Session> {
         input.serial_number.non_empty().is_none(),
         "Quorate has no MFA devices.",
     )?;
-    let mut session = Session {
+    let mut session = StsSession {
         name: Some(name.to_owned()),
         policy: input
             .policy
@@ -173,7 +175,7 @@ fn session_of(request: &Request<'_>, role: &Entity) -> Result<Session> {
             .map(|key| key.to_ascii_lowercase())
             .collect(),
         source: input.source_identity.non_empty().map(str::to_owned),
-        ..Session::begin(
+        ..StsSession::begin(
             &role.name,
             duration(
                 request,
@@ -214,29 +216,29 @@ fn session_of(request: &Request<'_>, role: &Entity) -> Result<Session> {
     Ok(session)
 }
 
-fn assume_role(request: &Request<'_>, account: &Account) -> Reply {
+fn assume_role(request: &StsRequest<'_>, account: &AccountSnapshot) -> Reply {
     let role = role(request, account)?;
     let session = session_of(request, role)?;
     for arn in &session.arns {
-        account.by_arn(Kind::Policy, arn)?;
+        account.by_arn(EntityKind::Policy, arn)?;
     }
     let permissions = session.permissions(account, role);
-    let user = Element::new("AssumedRoleUser")
+    let user = XmlElement::new("AssumedRoleUser")
         .field("Arn", permissions.arn)
         .field("AssumedRoleId", permissions.id);
     let mut answer = vec![credentials(&session, &role.session_secret)?, user];
     answer.extend(
         session
             .source
-            .map(|source| Element::text("SourceIdentity", source)),
+            .map(|source| XmlElement::text("SourceIdentity", source)),
     );
     Ok(answer)
 }
 
-fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
+fn needs(request: &StsRequest<'_>, account: &AccountSnapshot) -> Result<Vec<RequiredPermission>> {
     match request.action {
         Op::GetCallerIdentity | Op::GetSessionToken => {
-            return Ok(vec![Need::new(
+            return Ok(vec![RequiredPermission::new(
                 format!("sts:{}", request.action.name()),
                 "*",
             )]);
@@ -245,20 +247,23 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
     }
     let role = role(request, account)?;
     let session = session_of(request, role)?;
-    let need = Need::new("sts:AssumeRole", role.arn())
+    let need = RequiredPermission::new("sts:AssumeRole", role.arn())
         .under(Some(Arc::new(Policy::stored(
             &role.trust,
             PolicyKind::Trust,
         ))))
         .resource_tags(&role.tags)
-        .tags(keys::iam::ResourceTag, &role.tags)
+        .tags(condition_keys::iam::ResourceTag, &role.tags)
         .request_tags(&session.tags)
         .bringing(session.policy.as_deref(), PolicyKind::Identity)
-        .key(keys::sts::ExternalId, request.input.external_id.non_empty())
-        .key(keys::sts::RoleSessionName, &session.name)
-        .key(keys::sts::SourceIdentity, &session.source)
         .key(
-            keys::sts::TransitiveTagKeys,
+            condition_keys::sts::ExternalId,
+            request.input.external_id.non_empty(),
+        )
+        .key(condition_keys::sts::RoleSessionName, &session.name)
+        .key(condition_keys::sts::SourceIdentity, &session.source)
+        .key(
+            condition_keys::sts::TransitiveTagKeys,
             request.input.transitive_tag_keys.items(),
         );
     let tagging = (!session.tags.is_empty()).then(|| need.for_action("sts:TagSession"));
@@ -270,33 +275,39 @@ fn needs(request: &Request<'_>, account: &Account) -> Result<Vec<Need>> {
 
 quorate_wire::into_service!(StsService);
 
-impl Api for StsService {
+impl FrameworkApi for StsService {
     const SIGNING_NAME: &'static str = "sts";
-    const FORMAT: Format = Format::Query(NAMESPACE);
-    const CODES: Codes = Codes {
+    const FORMAT: ApiFormat = ApiFormat::Query(NAMESPACE);
+    const CODES: ErrorCodeTable = ErrorCodeTable {
         not_offered: bad("InvalidAction"),
         ..CODES
     };
     type Op = Op;
     type Input = Input;
 
-    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
+    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
         let is_foreign = self.with_request(parsed, |request, account| {
             Ok(request.action == Op::AssumeRole && role(request, account).is_err())
         });
         if matches!(is_foreign, Ok(true)) {
-            Side::There
+            LocalOrUpstream::There
         } else {
-            Side::Here
+            LocalOrUpstream::Here
         }
     }
 
-    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+    async fn permissions(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         Ok(self.with_request(parsed, needs)?)
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
-        Ok(Output::Xml(
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
+        Ok(OperationOutput::Xml(
             self.with_request(parsed, |request, account| self.dispatch(request, account))?,
         ))
     }

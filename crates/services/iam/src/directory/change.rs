@@ -7,10 +7,10 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, CatalogError, Txn, retry};
 
-use crate::account::Account;
-use crate::directory::Directory;
+use crate::account::AccountSnapshot;
+use crate::directory::IamDirectory;
 use crate::error::{Result, within};
-use crate::model::{Entry, Turn};
+use crate::model::{ChangeLockRecord, EntityRecord};
 
 const TURN: &str = "turn";
 /// The size limit of all IAM entities. Every process of a region holds a copy of the catalog.
@@ -22,18 +22,18 @@ const COPY_WAIT: Duration = Duration::from_secs(2);
 const COPY_EVERY: Duration = Duration::from_secs(5);
 
 /// Begins a transaction that conflicts with any concurrent IAM change. The local catalog view is up to date afterwards.
-async fn take_turn(catalog: &Catalog) -> Result<Txn, CatalogError> {
-    Ok(match catalog.read::<Turn>(TURN).await? {
-        Some(turn) => Txn::new().replace(&turn, &Turn(turn.record.0.wrapping_add(1))),
-        None => Txn::new().insert(TURN, &Turn(0)),
+async fn begin_serialized_txn(catalog: &Catalog) -> Result<Txn, CatalogError> {
+    Ok(match catalog.read::<ChangeLockRecord>(TURN).await? {
+        Some(turn) => Txn::new().replace(&turn, &ChangeLockRecord(turn.record.0.wrapping_add(1))),
+        None => Txn::new().insert(TURN, &ChangeLockRecord(0)),
     })
 }
 
-impl Directory {
+impl IamDirectory {
     async fn first_available(&self) -> Result<(&Catalog, Txn), CatalogError> {
         let mut failure = CatalogError::Unavailable("there is no region".into());
         for catalog in &self.catalogs {
-            match take_turn(catalog).await {
+            match begin_serialized_txn(catalog).await {
                 Ok(txn) => return Ok((catalog, txn)),
                 Err(error) => failure = error,
             }
@@ -45,11 +45,11 @@ impl Directory {
     ///
     /// # Errors
     /// If `edit` fails, no region has a quorum, or the account's size limit is reached.
-    pub async fn change<T>(&self, edit: impl Fn(&mut Account) -> Result<T>) -> Result<T> {
+    pub async fn change<T>(&self, edit: impl Fn(&mut AccountSnapshot) -> Result<T>) -> Result<T> {
         let (answer, has_changed) = retry(|| async {
             let (catalog, txn) = self.first_available().await?;
             let before = self.account()?;
-            let mut after = Account::clone(&before);
+            let mut after = AccountSnapshot::clone(&before);
             let answer = edit(&mut after)?;
             let Some(txn) = self.difference(txn, &before, &after)? else {
                 return Result::<_>::Ok((answer, false));
@@ -64,7 +64,12 @@ impl Directory {
         Ok(answer)
     }
 
-    fn difference(&self, mut txn: Txn, before: &Account, after: &Account) -> Result<Option<Txn>> {
+    fn difference(
+        &self,
+        mut txn: Txn,
+        before: &AccountSnapshot,
+        after: &AccountSnapshot,
+    ) -> Result<Option<Txn>> {
         let differs = |id: &&String| {
             before.entities.get(*id).map(Arc::as_ptr) != after.entities.get(*id).map(Arc::as_ptr)
         };
@@ -78,7 +83,7 @@ impl Directory {
         if changed.is_empty() {
             return Ok(None);
         }
-        let bytes = |account: &Account| {
+        let bytes = |account: &AccountSnapshot| {
             serde_json::to_vec(&account.entities)
                 .expect("plain data")
                 .len()
@@ -97,7 +102,7 @@ impl Directory {
             let stamp = (UnixMillis::now().max(earliest), rand::random());
             txn = txn.put(
                 id,
-                &Entry {
+                &EntityRecord {
                     stamp,
                     entity: after.entities.get(id).cloned(),
                 },
@@ -116,14 +121,18 @@ impl Directory {
 
     pub(super) async fn copy(&self) {
         for catalog in &self.catalogs {
-            let copy = retry(|| async {
-                if !self.lacking(catalog, Txn::new())?.is_empty() {
-                    catalog
-                        .commit(self.lacking(catalog, take_turn(catalog).await?)?)
-                        .await?;
-                }
-                Ok::<_, CatalogError>(())
-            });
+            let copy =
+                retry(|| async {
+                    if !self.add_catch_up_writes(catalog, Txn::new())?.is_empty() {
+                        catalog
+                            .commit(self.add_catch_up_writes(
+                                catalog,
+                                begin_serialized_txn(catalog).await?,
+                            )?)
+                            .await?;
+                    }
+                    Ok::<_, CatalogError>(())
+                });
             let outcome = tokio::time::timeout(COPY_WAIT, copy).await;
             if !matches!(outcome, Ok(Ok(()))) {
                 tracing::warn!(
@@ -135,7 +144,7 @@ impl Directory {
     }
 
     /// Adds the writes that bring this region's catalog up to the newest IAM entries, without the oldest deletion tombstones.
-    fn lacking(&self, catalog: &Catalog, mut txn: Txn) -> Result<Txn, CatalogError> {
+    fn add_catch_up_writes(&self, catalog: &Catalog, mut txn: Txn) -> Result<Txn, CatalogError> {
         let mut newest = Vec::from_iter(self.state()?.newest.clone());
         newest.sort_by_key(|(_, entry)| std::cmp::Reverse(entry.stamp));
         let mut deletions = 0;
@@ -144,10 +153,10 @@ impl Directory {
             let is_forgotten = entry.entity.is_none() && deletions > DELETIONS_KEPT;
             match catalog
                 .view()
-                .read::<Entry>(&id)?
+                .read::<EntityRecord>(&id)?
                 .map(|own| own.record.stamp)
             {
-                Some(_) if is_forgotten => txn = txn.discard::<Entry>(&id),
+                Some(_) if is_forgotten => txn = txn.discard::<EntityRecord>(&id),
                 own if !is_forgotten && own < Some(entry.stamp) => txn = txn.put(&id, &entry),
                 _ => {}
             }

@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use quorate_base::UnixMillis;
 use quorate_policy::{
-    Circumstances, Delegation, Need, Permissions, Policy, Principal, ServiceRole, keys,
+    CallerPermissions, GlobalConditionContext, Policy, Principal, RequiredPermission,
+    RoleDelegation, ServiceRole, condition_keys,
 };
 use quorate_wire::client::{at, text, texts};
 use serde_json::{Value, json};
 
-use super::{AccessKey, Directory};
+use super::{AccessKey, IamDirectory};
 use crate::error::{IamError, Result};
-use crate::model::Kind;
-use crate::session::Session;
+use crate::model::EntityKind;
+use crate::session::StsSession;
 
 impl AccessKey {
     /// A copy of this access key whose calls count as made via a service such as `cloudformation` (`aws:CalledVia`).
@@ -38,7 +39,7 @@ impl AccessKey {
     }
 }
 
-impl Directory {
+impl IamDirectory {
     /// The id and the token of a short session of a role, for a service. None if Quorate has no such role.
     ///
     /// # Errors
@@ -50,7 +51,7 @@ impl Directory {
             ..
         } = assumed;
         let account = self.account()?;
-        let Ok(role) = account.by_arn(Kind::Role, role_arn) else {
+        let Ok(role) = account.by_arn(EntityKind::Role, role_arn) else {
             return Ok(None);
         };
         if !serde_json::from_str(&role.trust).is_ok_and(|trust| trusts(&trust, assumed)) {
@@ -58,9 +59,9 @@ impl Directory {
                 "Role {role_arn} is invalid or cannot be assumed by {service}."
             )));
         }
-        let session = Session {
+        let session = StsSession {
             name: Some(service.to_owned()),
-            ..Session::begin(&role.name, 900)
+            ..StsSession::begin(&role.name, 900)
         };
         Ok(Some((
             session.key.clone(),
@@ -69,39 +70,39 @@ impl Directory {
     }
 
     /// Adds the tags of the role that a permission is about, if Quorate has that role.
-    pub(crate) fn with_role_tags(&self, need: Need) -> Result<Need> {
+    pub(crate) fn with_role_tags(&self, need: RequiredPermission) -> Result<RequiredPermission> {
         let account = self.account()?;
-        Ok(match account.by_arn(Kind::Role, &need.resource) {
+        Ok(match account.by_arn(EntityKind::Role, &need.resource) {
             Ok(role) => need
                 .resource_tags(&role.tags)
-                .tags(keys::iam::ResourceTag, &role.tags),
+                .tags(condition_keys::iam::ResourceTag, &role.tags),
             Err(_) => need,
         })
     }
 
     /// Whether a service's role spares the caller this permission.
-    pub(crate) fn is_delegated(&self, need: &Need, region: &str) -> bool {
+    pub(crate) fn is_delegated(&self, need: &RequiredPermission, region: &str) -> bool {
         let Some(delegation) = need.delegation.as_deref() else {
             return false;
         };
-        let (Delegation::IfAllowed(assumed) | Delegation::Always(assumed)) = delegation;
+        let (RoleDelegation::IfAllowed(assumed) | RoleDelegation::Always(assumed)) = delegation;
         // Whatever keeps the role from being assumed leaves the permission with the caller.
         let Ok(Some((id, token))) = self.service_session(assumed) else {
             return false;
         };
-        matches!(delegation, Delegation::Always(_))
+        matches!(delegation, RoleDelegation::Always(_))
             || self
                 .find(&id, Some(&token))
                 .is_ok_and(|key| key.permissions.evaluate(need, &of_service(region)).is_ok())
     }
 }
 
-fn of_service(region: &str) -> Circumstances<'_> {
-    Circumstances {
+fn of_service(region: &str) -> GlobalConditionContext<'_> {
+    GlobalConditionContext {
         now_s: UnixMillis::now().seconds(),
         region,
         is_secure: true,
-        ..Circumstances::default()
+        ..GlobalConditionContext::default()
     }
 }
 
@@ -139,20 +140,23 @@ fn trusts(policy: &Value, assumed: &ServiceRole) -> bool {
         ("aws:SourceAccount", account),
         ("aws:PrincipalServiceName", &service),
     ];
-    let permissions = Permissions {
+    let permissions = CallerPermissions {
         principal: Principal::User(service.clone()),
         policies: vec![(
             String::new(),
-            Arc::new(Policy::stored(&document, quorate_policy::Kind::Identity)),
+            Arc::new(Policy::stored(
+                &document,
+                quorate_policy::PolicyDocumentKind::Identity,
+            )),
         )],
         keys: keys
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .into(),
-        ..Permissions::root(account)
+        ..CallerPermissions::root(account)
     };
     permissions
         .evaluate(
-            &Need::new("sts:AssumeRole", &assumed.role),
+            &RequiredPermission::new("sts:AssumeRole", &assumed.role),
             &of_service(region),
         )
         .is_ok()

@@ -2,8 +2,8 @@
 
 mod change;
 mod delegation;
-mod find;
+mod key_lookup;
 #[cfg(test)]
 mod tests;
 
-pub use find::{AccessKey, Directory};
+pub use key_lookup::{AccessKey, IamDirectory};

@@ -3,13 +3,13 @@
 use quorate_base::AccountId;
 use quorate_control::Catalog;
 
-use crate::session::Session;
-use crate::{AccessKeyRecord, Directory, IamError, Limits, UserKey};
+use crate::session::StsSession;
+use crate::{AccessKeyRecord, IamDirectory, IamError, KeyPermissions, UserKey};
 
-async fn reader(directory: &Directory) -> UserKey {
-    let limits = Limits {
+async fn reader(directory: &IamDirectory) -> UserKey {
+    let limits = KeyPermissions {
         is_read_only: true,
-        ..Limits::default()
+        ..KeyPermissions::default()
     };
     directory
         .change(|account| account.add_limited_key(&AccountId::default(), None, &limits))
@@ -19,10 +19,10 @@ async fn reader(directory: &Directory) -> UserKey {
 
 #[tokio::test]
 async fn a_session_ends_at_its_time_and_cannot_be_forged() {
-    let directory = Directory::new(vec![Catalog::in_memory()]);
+    let directory = IamDirectory::new(vec![Catalog::in_memory()]);
     let key = reader(&directory).await;
-    let live = Session::begin(&key.id, 900);
-    let over = Session::begin(&key.id, 0);
+    let live = StsSession::begin(&key.id, 900);
+    let over = StsSession::begin(&key.id, 0);
     let secret = directory.signing_secret(&live).unwrap().unwrap();
     let refusal = |id: &str, token: &str| directory.find(id, Some(token)).err();
     assert_eq!(refusal(&live.key, &live.token(&secret)), None);
@@ -48,11 +48,11 @@ async fn a_session_ends_at_its_time_and_cannot_be_forged() {
 async fn a_region_that_missed_a_deletion_does_not_bring_the_key_back() {
     let home = Catalog::in_memory();
     let away = Catalog::in_memory();
-    let both = Directory::new(vec![away.clone(), home.clone()]);
+    let both = IamDirectory::new(vec![away.clone(), home.clone()]);
     let key = reader(&both).await;
-    let node = Directory::new(vec![away]);
+    let node = IamDirectory::new(vec![away]);
     assert!(
-        Directory::new(vec![home])
+        IamDirectory::new(vec![home])
             .change(|account| Ok(account.remove_key(&key.id)))
             .await
             .unwrap()
@@ -65,6 +65,6 @@ async fn a_region_that_missed_a_deletion_does_not_bring_the_key_back() {
 #[tokio::test]
 async fn a_limited_key_is_not_where_an_older_release_looks() {
     let catalog = Catalog::in_memory();
-    reader(&Directory::new(vec![catalog.clone()])).await;
+    reader(&IamDirectory::new(vec![catalog.clone()])).await;
     assert!(catalog.list::<AccessKeyRecord>().await.unwrap().is_empty());
 }

@@ -3,11 +3,11 @@
 use serde_json::{Value, json};
 
 use quorate_control::{Catalog, Record, Txn};
-use quorate_policy::{Circumstances, Need};
+use quorate_policy::{GlobalConditionContext, RequiredPermission};
 
 use super::*;
-use crate::model::{Entry, Turn};
-use crate::{AccessKeyRecord, Directory};
+use crate::model::{ChangeLockRecord, EntityRecord};
+use crate::{AccessKeyRecord, IamDirectory};
 
 /// Session credentials that released versions issued. Each fixture has a secret access key, and a session token that expires in the
 /// year 2200.
@@ -24,7 +24,7 @@ fn released<R: Record>(table: &str, stored: Value) -> R {
 }
 
 /// A stored IAM entity with every field set, including those that belong to other kinds of entity.
-fn entry(kind: &str) -> Entry {
+fn entry(kind: &str) -> EntityRecord {
     let entity = json!({
         "kind": kind, "account": "123456789012", "name": "App", "path": "/team/", "id": kind,
         "created_at": 1, "description": "shop", "tags": {"team": "red"}, "inline": {"own": ALL},
@@ -37,7 +37,7 @@ fn entry(kind: &str) -> Entry {
     released("iam/entity", json!({"stamp": [4, 5], "entity": entity}))
 }
 
-async fn directory() -> Directory {
+async fn directory() -> IamDirectory {
     let administrator = json!({"secret": "fake-root", "account": "123456789012", "created_at": 1});
     let deleted = json!({"stamp": [4, 5], "entity": null});
     let txn = Txn::new()
@@ -45,15 +45,18 @@ async fn directory() -> Directory {
             "AKIAFAKE",
             &released::<AccessKeyRecord>("iam/access-key", administrator),
         )
-        .put("turn", &released::<Turn>("iam/turn", json!(7)))
-        .put("user/gone", &released::<Entry>("iam/entity", deleted))
+        .put("turn", &released::<ChangeLockRecord>("iam/turn", json!(7)))
+        .put(
+            "user/gone",
+            &released::<EntityRecord>("iam/entity", deleted),
+        )
         .put("user/app", &entry("User"))
         .put("group/app", &entry("Group"))
         .put("role/app", &entry("Role"))
         .put("policy/app", &entry("Policy"));
     let catalog = Catalog::in_memory();
     catalog.commit(txn).await.unwrap();
-    Directory::new(vec![catalog])
+    IamDirectory::new(vec![catalog])
 }
 
 #[tokio::test]
@@ -74,7 +77,9 @@ async fn released_tokens_give_their_secret_keys_and_permissions() {
         let session = key.session.as_ref().unwrap();
         let secret = directory.signing_secret(session).unwrap().unwrap();
         assert_eq!(
-            Session::open(token, |_| Some(secret.as_str())).unwrap().1,
+            StsSession::open(token, |_| Some(secret.as_str()))
+                .unwrap()
+                .1,
             secret_key
         );
         assert_eq!(
@@ -84,7 +89,10 @@ async fn released_tokens_give_their_secret_keys_and_permissions() {
         );
         let may = |action: &str| {
             key.permissions
-                .evaluate(&Need::new(action, "*"), &Circumstances::default())
+                .evaluate(
+                    &RequiredPermission::new(action, "*"),
+                    &GlobalConditionContext::default(),
+                )
                 .is_ok()
         };
         assert_eq!(
@@ -96,12 +104,12 @@ async fn released_tokens_give_their_secret_keys_and_permissions() {
 
 #[test]
 fn a_token_with_a_changed_or_unknown_claim_is_refused() {
-    let session = Session::begin("app", 900);
+    let session = StsSession::begin("app", 900);
     let original = json!(session);
     let encode = |claims: &Value| URL_SAFE_NO_PAD.encode(claims.to_string());
     let opens = |claims: &Value, signed: &Value| {
         let signature = URL_SAFE_NO_PAD.encode(mac("fake", "token ", &encode(signed)));
-        Session::open(&format!("q1.{}.{signature}", encode(claims)), |_| {
+        StsSession::open(&format!("q1.{}.{signature}", encode(claims)), |_| {
             Some("fake")
         })
         .is_some()
@@ -116,7 +124,7 @@ fn a_token_with_a_changed_or_unknown_claim_is_refused() {
 #[tokio::test]
 async fn an_expired_token_is_refused_from_the_cache_too() {
     let directory = directory().await;
-    let session = Session::begin("AKIAFAKE", 0);
+    let session = StsSession::begin("AKIAFAKE", 0);
     for _ in 0..2 {
         let found = directory.find(&session.key, Some(&session.token("fake-root")));
         assert_eq!(found.err(), Some(crate::IamError::Expired));

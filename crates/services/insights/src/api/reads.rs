@@ -1,16 +1,20 @@
 //! The operations of the `pi` API.
 
-use quorate_rds::monitored::Monitored;
-use quorate_wire::frame::Refusal;
+use quorate_rds::monitored_instances::MonitoredInstance;
+use quorate_wire::frame::ApiCallError;
 use serde_json::{Value, json};
 
 use super::model::Input;
-use super::request::{Grouping, METRICS, VCPUS};
-use crate::load::{Load, Span};
-use crate::query::{DIMENSIONS, Group};
+use super::request::{DimensionGrouping, METRICS, VCPUS};
+use crate::load::{DatabaseLoad, QueryTimeRange};
+use crate::query::{DIMENSIONS, LoadGroup};
 use crate::region::InsightsRegion;
 
-fn top(load: &Load, all: &Group, grouping: Option<&Grouping>) -> Result<Vec<Group>, Refusal> {
+fn top(
+    load: &DatabaseLoad,
+    all: &LoadGroup,
+    grouping: Option<&DimensionGrouping>,
+) -> Result<Vec<LoadGroup>, ApiCallError> {
     grouping.map_or(Ok(Vec::new()), |by| {
         Ok(all.top(load, &by.dimensions()?, by.limit()?))
     })
@@ -18,9 +22,9 @@ fn top(load: &Load, all: &Group, grouping: Option<&Grouping>) -> Result<Vec<Grou
 
 pub(super) async fn metrics(
     region: &InsightsRegion,
-    instance: &Monitored,
+    instance: &MonitoredInstance,
     input: &Input,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiCallError> {
     input.metric_queries.required()?;
     let resource = instance.resource_id.as_str();
     let span = input.span()?;
@@ -37,7 +41,7 @@ pub(super) async fn metrics(
         } else {
             Some(query.statistic()?)
         };
-        let all = Group::filtered(&load, &query.filter()?);
+        let all = LoadGroup::filtered(&load, &query.filter()?);
         for group in [&all]
             .into_iter()
             .chain(&top(&load, &all, query.group_by.as_ref())?)
@@ -73,25 +77,30 @@ pub(super) async fn keys(
     region: &InsightsRegion,
     resource: &str,
     input: &Input,
-) -> Result<Value, Refusal> {
-    let query = input.queries()?.pop().ok_or(Refusal::Missing("Metric"))?;
+) -> Result<Value, ApiCallError> {
+    let query = input
+        .queries()?
+        .pop()
+        .ok_or(ApiCallError::Missing("Metric"))?;
     let statistic = query.statistic()?;
     let seconds = input.span()?.seconds;
-    let load = region.read(resource, Span::whole(seconds.clone())).await?;
-    let all = Group::filtered(&load, &query.filter()?);
-    let total = |group: &Group| {
+    let load = region
+        .read(resource, QueryTimeRange::whole(seconds.clone()))
+        .await?;
+    let all = LoadGroup::filtered(&load, &query.filter()?);
+    let total = |group: &LoadGroup| {
         load.slots
             .get(&seconds.start)
             .map(|slot| statistic(group, slot))
     };
     let partitions =
         Some(top(&load, &all, input.partition_by.parse()?.as_ref())?).filter(|it| !it.is_empty());
-    let each_partition = |show: &dyn Fn(&Group) -> Value| {
+    let each_partition = |show: &dyn Fn(&LoadGroup) -> Value| {
         partitions
             .as_ref()
             .map(|all| Value::from_iter(all.iter().map(show)))
     };
-    let key = |group: &Group| {
+    let key = |group: &LoadGroup| {
         json!({
             "Dimensions": group.values,
             "Total": total(group),
@@ -110,8 +119,11 @@ pub(super) async fn details(
     region: &InsightsRegion,
     resource: &str,
     input: &Input,
-) -> Result<Value, Refusal> {
-    let dimension = input.details()?.pop().ok_or(Refusal::Missing("Group"))?;
+) -> Result<Value, ApiCallError> {
+    let dimension = input
+        .details()?
+        .pop()
+        .ok_or(ApiCallError::Missing("Group"))?;
     let text = match u64::from_str_radix(input.group_identifier.required_text()?, 16) {
         Ok(id) => region.text(resource, id).await?,
         Err(_) => None,

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::frame::{Refusal, require};
+use quorate_wire::frame::{ApiCallError, require};
 use serde::Deserialize;
 
 use super::model::Input;
-use crate::load::{Slot, Span};
-use crate::query::{DIMENSIONS, Dimension, Group};
+use crate::load::{PeriodSamples, QueryTimeRange};
+use crate::query::{DIMENSIONS, LoadDimension, LoadGroup};
 
 pub(super) const METRICS: [&str; 2] = ["db.load", "db.sampledload"];
 /// The only counter metric. Tools divide the load by it, or draw it as the load's limit.
@@ -21,18 +21,18 @@ const LIMIT_MAX: usize = 25;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(super) struct Grouping {
+pub(super) struct DimensionGrouping {
     group: String,
     dimensions: Option<Vec<String>>,
     limit: Option<usize>,
 }
 
-impl Grouping {
-    pub(super) fn dimensions(&self) -> Result<Vec<&'static Dimension>, Refusal> {
+impl DimensionGrouping {
+    pub(super) fn dimensions(&self) -> Result<Vec<&'static LoadDimension>, ApiCallError> {
         let found: Vec<_> = match &self.dimensions {
             Some(names) => names
                 .iter()
-                .map(|name| Dimension::find(name))
+                .map(|name| LoadDimension::find(name))
                 .collect::<Result<_, _>>()?,
             None => DIMENSIONS
                 .iter()
@@ -50,27 +50,27 @@ impl Grouping {
         Ok(found)
     }
 
-    pub(super) fn limit(&self) -> Result<usize, Refusal> {
+    pub(super) fn limit(&self) -> Result<usize, ApiCallError> {
         Some(self.limit.unwrap_or(10))
             .filter(|limit| (1..=LIMIT_MAX).contains(limit))
-            .ok_or_else(|| Refusal::Invalid(format!("Limit must be from 1 to {LIMIT_MAX}.")))
+            .ok_or_else(|| ApiCallError::Invalid(format!("Limit must be from 1 to {LIMIT_MAX}.")))
     }
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(super) struct Query {
+pub(super) struct MetricQuery {
     pub(super) metric: String,
-    pub(super) group_by: Option<Grouping>,
+    pub(super) group_by: Option<DimensionGrouping>,
     filter: Option<BTreeMap<String, String>>,
 }
 
-impl Query {
-    pub(super) fn filter(&self) -> Result<Vec<(&'static Dimension, String)>, Refusal> {
+impl MetricQuery {
+    pub(super) fn filter(&self) -> Result<Vec<(&'static LoadDimension, String)>, ApiCallError> {
         self.filter
             .iter()
             .flatten()
-            .map(|(name, value)| Ok((Dimension::find(name)?, value.clone())))
+            .map(|(name, value)| Ok((LoadDimension::find(name)?, value.clone())))
             .collect()
     }
 
@@ -83,7 +83,7 @@ impl Query {
         self.is_total() && matches!(statistic, Some(".avg" | ".min" | ".max"))
     }
 
-    pub(super) fn statistic(&self) -> Result<fn(&Group, &Slot) -> f64, Refusal> {
+    pub(super) fn statistic(&self) -> Result<fn(&LoadGroup, &PeriodSamples) -> f64, ApiCallError> {
         let is_total = self.is_total();
         match self
             .metric
@@ -97,9 +97,9 @@ impl Query {
             Some((_, "max")) if is_total => {
                 Ok(|_, slot| slot.extremes.unwrap_or_default()[1] as f64)
             }
-            Some((_, "sum")) => Ok(Group::sum),
+            Some((_, "sum")) => Ok(LoadGroup::sum),
             Some((_, "sample_count")) => Ok(|_, slot| slot.samples as f64),
-            _ => Err(Refusal::Invalid(format!(
+            _ => Err(ApiCallError::Invalid(format!(
                 "The metric {:.100} is not offered. Use db.load with .avg, .sum or .sample_count, or without a group or filter with .min or .max. Counters other than {VCPUS} are in CloudWatch.",
                 self.metric
             ))),
@@ -109,15 +109,15 @@ impl Query {
 
 impl Input {
     /// The metric queries of `GetResourceMetrics`, or the single query of `DescribeDimensionKeys`.
-    pub(super) fn queries(&self) -> Result<Vec<Query>, Refusal> {
+    pub(super) fn queries(&self) -> Result<Vec<MetricQuery>, ApiCallError> {
         if let Some(metric) = self.metric.cloned() {
-            return Ok(vec![Query {
+            return Ok(vec![MetricQuery {
                 metric,
                 group_by: Some(self.group_by.parse_required()?),
                 filter: self.filter.parse()?,
             }]);
         }
-        let queries: Vec<Query> = self.metric_queries.parse()?.unwrap_or_default();
+        let queries: Vec<MetricQuery> = self.metric_queries.parse()?.unwrap_or_default();
         require(queries.len() <= QUERIES_MAX, || {
             format!("A request has at most {QUERIES_MAX} queries.")
         })?;
@@ -126,11 +126,11 @@ impl Input {
 
     /// The dimensions whose details a `GetDimensionKeyDetails` request asks for. The request may name them without their group's
     /// prefix.
-    pub(super) fn details(&self) -> Result<Vec<&'static Dimension>, Refusal> {
+    pub(super) fn details(&self) -> Result<Vec<&'static LoadDimension>, ApiCallError> {
         let Some(group) = self.group.text() else {
             return Ok(Vec::new());
         };
-        let statement = Dimension::find(&format!("{group}.statement"))?;
+        let statement = LoadDimension::find(&format!("{group}.statement"))?;
         require(
             self.requested_dimensions
                 .items()
@@ -142,7 +142,7 @@ impl Input {
     }
 
     /// Every dimension that the Performance Insights request returns or filters by.
-    pub(super) fn dimensions(&self) -> Result<Vec<&'static Dimension>, Refusal> {
+    pub(super) fn dimensions(&self) -> Result<Vec<&'static LoadDimension>, ApiCallError> {
         let queries = self.queries()?;
         let mut all = self.details()?;
         for grouping in queries
@@ -159,7 +159,7 @@ impl Input {
     }
 
     /// The request's time range, widened to whole periods.
-    pub(super) fn span(&self) -> Result<Span, Refusal> {
+    pub(super) fn span(&self) -> Result<QueryTimeRange, ApiCallError> {
         let start_s = *self.start_time.required()? as u64;
         let end_s = self.end_time.required()?.ceil().min(u32::MAX.into()) as u64;
         require(start_s < end_s, || {
@@ -179,7 +179,7 @@ impl Input {
         require((end_s - start_s) / period_s <= POINTS_MAX, || {
             format!("A request covers at most {POINTS_MAX} periods. Choose a longer period.")
         })?;
-        Ok(Span {
+        Ok(QueryTimeRange {
             seconds: start_s - start_s % period_s..end_s.next_multiple_of(period_s),
             period_s,
         })

@@ -1,17 +1,19 @@
 //! The `pi` API's protocol and permissions.
 
-use quorate_wire::access::{Need, keys};
+use quorate_wire::access::{RequiredPermission, condition_keys};
 use quorate_wire::cbor;
 use quorate_wire::error::bad;
-use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal};
+use quorate_wire::frame::{
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall,
+};
 use quorate_wire::model::Operations;
 use quorate_wire::protocol::Protocol;
-use quorate_wire::service::Call;
+use quorate_wire::service::VerifiedCall;
 use serde_json::{Map, Value, json};
 
 use super::model::{Input, Op};
 use super::reads;
-use crate::query::Dimension;
+use crate::query::LoadDimension;
 use crate::region::InsightsRegion;
 
 /// Performance Insights, in all regions that this gateway serves.
@@ -19,12 +21,12 @@ use crate::region::InsightsRegion;
 pub struct InsightsService(pub Vec<InsightsRegion>);
 
 impl InsightsService {
-    pub(super) fn region(&self, call: &Call) -> Result<&InsightsRegion, Refusal> {
+    pub(super) fn region(&self, call: &VerifiedCall) -> Result<&InsightsRegion, ApiCallError> {
         self.0
             .iter()
             .find(|it| it.name == call.region)
             .ok_or_else(|| {
-                Refusal::Invalid(format!("This gateway does not serve {}.", call.region))
+                ApiCallError::Invalid(format!("This gateway does not serve {}.", call.region))
             })
     }
 
@@ -32,13 +34,13 @@ impl InsightsService {
     /// `pi:GetDimensionKeyDetails`.
     pub(super) async fn needs_for(
         &self,
-        call: &Call,
+        call: &VerifiedCall,
         action: &str,
         id: &str,
-        dimensions: &[&Dimension],
-    ) -> Result<Vec<Need>, Refusal> {
+        dimensions: &[&LoadDimension],
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let instance = match self.region(call)?.instance(id).await {
-            Err(Refusal::NotFound(_)) => None,
+            Err(ApiCallError::NotFound(_)) => None,
             found => Some(found?),
         };
         let arn = format!(
@@ -50,8 +52,11 @@ impl InsightsService {
         let for_texts = Some(Op::GetDimensionKeyDetails.name())
             .filter(|name| *name != action && dimensions.iter().any(|it| it.is_statement()));
         let need = |action| {
-            Need::new(format!("pi:{action}"), arn.clone())
-                .key(keys::pi::Dimensions, dimensions.iter().map(|it| it.name))
+            RequiredPermission::new(format!("pi:{action}"), arn.clone())
+                .key(
+                    condition_keys::pi::Dimensions,
+                    dimensions.iter().map(|it| it.name),
+                )
                 .resource_tags(
                     instance
                         .iter()
@@ -65,20 +70,20 @@ impl InsightsService {
 
 quorate_wire::into_service!(InsightsService);
 
-impl Api for InsightsService {
+impl FrameworkApi for InsightsService {
     const SIGNING_NAME: &'static str = "pi";
-    const FORMAT: Format = Format::Any("http://pi.amazonaws.com/doc/2018-02-27/");
+    const FORMAT: ApiFormat = ApiFormat::Any("http://pi.amazonaws.com/doc/2018-02-27/");
     // As at AWS, an unknown DB instance gets the same error code as one that the caller may not access.
-    const CODES: Codes = Codes {
+    const CODES: ErrorCodeTable = ErrorCodeTable {
         not_found: bad("NotAuthorizedException"),
-        ..Codes::with_invalid("InvalidArgumentException")
+        ..ErrorCodeTable::with_invalid("InvalidArgumentException")
     };
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
+    fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
         if Protocol::of(Self::SIGNING_NAME, &call.target, &call.headers) != Protocol::Cbor {
-            return Format::Json.decode(call);
+            return ApiFormat::Json.decode(call);
         }
         Ok((
             call.target
@@ -86,11 +91,14 @@ impl Api for InsightsService {
                 .next()
                 .unwrap_or_default()
                 .to_owned(),
-            cbor::decode(&call.body).map_err(Refusal::Unreadable)?,
+            cbor::decode(&call.body).map_err(ApiCallError::Unreadable)?,
         ))
     }
 
-    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+    async fn permissions(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.needs_for(
             parsed.call,
             parsed.operation.name(),
@@ -100,13 +108,16 @@ impl Api for InsightsService {
         .await
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
         let input = &parsed.input;
         input.service_type.only("RDS")?;
         let region = self.region(parsed.call)?;
         let instance = region.instance(input.identifier.required_text()?).await?;
         let resource = &instance.resource_id;
-        Ok(Output::Json(match parsed.operation {
+        Ok(OperationOutput::Json(match parsed.operation {
             Op::GetResourceMetrics => reads::metrics(region, &instance, input).await?,
             Op::DescribeDimensionKeys => reads::keys(region, resource, input).await?,
             Op::GetDimensionKeyDetails => reads::details(region, resource, input).await?,

@@ -21,7 +21,7 @@ fn a_grant_allows_its_grantee_only_its_operations_and_keeps_the_policys_deny() {
     for own in [json!(deny), json!([deny])] {
         let grant = grant(&["Decrypt", "CreateGrant", "RetireGrant"], Value::Null);
         let policy = json!({"Statement": own}).to_string();
-        let access = Access::new(policy, [("id".into(), grant)].into()).unwrap();
+        let access = KeyPolicyAndGrants::new(policy, [("id".into(), grant)].into()).unwrap();
         let document: Value = serde_json::from_str(&access.document()).unwrap();
         assert_eq!(document["Statement"], json!([deny, granted]));
     }

@@ -1,13 +1,13 @@
 //! Aliases of keys.
 
-use quorate_wire::frame::{Refusal, Reply, date};
+use quorate_wire::frame::{ApiCallError, Reply, date};
 use serde_json::json;
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 
-use super::refusal::quota;
-use super::request::{MANAGED, Request};
+use super::errors::quota;
+use super::request::{KmsRequest, MANAGED};
 use crate::names::Alias;
 
 const ALIASES_OF_KEY_MAX: usize = 50;
@@ -15,8 +15,8 @@ const NAME_BYTES_MAX: usize = 256;
 const NAME_RULE: &str = "An alias begins with alias/, and has at most 256 letters, digits, and the characters /_-. \
     The prefix alias/aws/ is reserved.";
 
-impl Request<'_> {
-    fn alias_name(&self) -> Result<&str, Refusal> {
+impl KmsRequest<'_> {
+    fn alias_name(&self) -> Result<&str, ApiCallError> {
         let name: &str = self.input.alias_name.required()?;
         let is_valid = name.len() <= NAME_BYTES_MAX
             && name
@@ -27,18 +27,18 @@ impl Request<'_> {
                 .all(|c| c.is_ascii_alphanumeric() || "/_-".contains(c));
         is_valid
             .then_some(name)
-            .ok_or_else(|| Refusal::coded("InvalidAliasNameException", NAME_RULE))
+            .ok_or_else(|| ApiCallError::coded("InvalidAliasNameException", NAME_RULE))
     }
 
-    fn alias(&self) -> Result<Stored<Alias>, Refusal> {
+    fn alias(&self) -> Result<StoredRecord<Alias>, ApiCallError> {
         let name = self.alias_name()?;
-        self.view()
-            .read(name)?
-            .ok_or_else(|| Refusal::NotFound(format!("Alias {} is not found.", self.arn(name))))
+        self.view().read(name)?.ok_or_else(|| {
+            ApiCallError::NotFound(format!("Alias {} is not found.", self.arn(name)))
+        })
     }
 
     /// The id of the key that gets an alias, and a transaction that requires the key to be unchanged.
-    fn alias_target(&self) -> Result<(String, Txn), Refusal> {
+    fn alias_target(&self) -> Result<(String, Txn), ApiCallError> {
         let key = self.living_key(&self.input.target_key_id)?;
         if self
             .view()
@@ -55,7 +55,7 @@ impl Request<'_> {
         let name = self.alias_name()?;
         let now = UnixMillis::now();
         if self.view().revision_of::<Alias>(name).is_some() {
-            return Err(Refusal::Conflict(format!(
+            return Err(ApiCallError::Conflict(format!(
                 "An alias with the name {} already exists",
                 self.arn(name)
             )));
@@ -96,20 +96,20 @@ impl Request<'_> {
             .text()
             .map(|name| self.any_key(name))
             .transpose()?;
-        let own = self
-            .view()
-            .list::<Alias>()?
-            .into_iter()
-            .map(|Stored { id, record, .. }| {
-                let view = json!({
-                    "AliasName": id,
-                    "AliasArn": record.arn,
-                    "TargetKeyId": record.target,
-                    "CreationDate": date(record.created_at),
-                    "LastUpdatedDate": date(record.updated_at),
+        let own =
+            self.view()
+                .list::<Alias>()?
+                .into_iter()
+                .map(|StoredRecord { id, record, .. }| {
+                    let view = json!({
+                        "AliasName": id,
+                        "AliasArn": record.arn,
+                        "TargetKeyId": record.target,
+                        "CreationDate": date(record.created_at),
+                        "LastUpdatedDate": date(record.updated_at),
+                    });
+                    (id, view)
                 });
-                (id, view)
-            });
         // Omit Quorate's AWS-managed aliases when the list is merged with that of the external KMS endpoint, which has its own.
         let managed = MANAGED
             .into_iter()

@@ -2,11 +2,11 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use quorate_wire::frame::{Member, Refusal, Reply, require};
+use quorate_wire::frame::{ApiCallError, Member, Reply, require};
 use serde_json::json;
 
-use super::refusal::invalid_ciphertext;
-use super::request::Request;
+use super::errors::invalid_ciphertext;
+use super::request::KmsRequest;
 use crate::api::model::Input;
 use crate::ciphertext::{Ciphertext, EncryptionContext};
 use crate::key::SYMMETRIC;
@@ -22,31 +22,31 @@ fn random_bytes(count: u64) -> Vec<u8> {
 
 /// The request parameters that say how to encrypt or decrypt. `ReEncrypt` has two such sets.
 #[derive(Clone, Copy)]
-pub(super) struct Cipher<'a> {
+pub(super) struct EncryptionParameters<'a> {
     pub(super) key: &'a Member<String>,
     context: &'a Member<EncryptionContext>,
     algorithm: &'a Member<String>,
 }
 
 impl Input {
-    pub(super) fn cipher(&self) -> Cipher<'_> {
-        Cipher {
+    pub(super) fn cipher(&self) -> EncryptionParameters<'_> {
+        EncryptionParameters {
             key: &self.key_id,
             context: &self.encryption_context,
             algorithm: &self.encryption_algorithm,
         }
     }
 
-    pub(super) fn source(&self) -> Cipher<'_> {
-        Cipher {
+    pub(super) fn source(&self) -> EncryptionParameters<'_> {
+        EncryptionParameters {
             key: &self.source_key_id,
             context: &self.source_encryption_context,
             algorithm: &self.source_encryption_algorithm,
         }
     }
 
-    pub(super) fn destination(&self) -> Cipher<'_> {
-        Cipher {
+    pub(super) fn destination(&self) -> EncryptionParameters<'_> {
+        EncryptionParameters {
             key: &self.destination_key_id,
             context: &self.destination_encryption_context,
             algorithm: &self.destination_encryption_algorithm,
@@ -54,8 +54,8 @@ impl Input {
     }
 }
 
-impl Cipher<'_> {
-    pub(super) fn context(self) -> Result<EncryptionContext, Refusal> {
+impl EncryptionParameters<'_> {
+    pub(super) fn context(self) -> Result<EncryptionContext, ApiCallError> {
         let context = self.context.cloned().unwrap_or_default();
         require(
             json!(context).to_string().len() <= CONTEXT_BYTES_MAX,
@@ -64,9 +64,9 @@ impl Cipher<'_> {
         Ok(context)
     }
 
-    fn require_symmetric(self) -> Result<(), Refusal> {
+    fn require_symmetric(self) -> Result<(), ApiCallError> {
         self.algorithm.only(SYMMETRIC).map_err(|_| {
-            Refusal::coded(
+            ApiCallError::coded(
                 "InvalidKeyUsageException",
                 "The key's only encryption algorithm is SYMMETRIC_DEFAULT.",
             )
@@ -74,28 +74,27 @@ impl Cipher<'_> {
     }
 }
 
-fn decoded(member: &Member<String>, max: usize) -> Result<Vec<u8>, Refusal> {
+fn decoded(member: &Member<String>, max: usize) -> Result<Vec<u8>, ApiCallError> {
     let bytes = BASE64_STANDARD.decode(member.required()?).ok();
     bytes
         .filter(|bytes| (1..=max).contains(&bytes.len()))
         .ok_or_else(|| {
-            Refusal::Invalid(format!(
+            ApiCallError::Invalid(format!(
                 "{} must be 1 to {max} bytes in base64.",
                 member.name
             ))
         })
 }
 
-impl Request<'_> {
-    fn refuse_recipient(&self) -> Result<(), Refusal> {
-        self.input
-            .recipient
-            .get()
-            .map_or(Ok(()), |_| Err(Refusal::NotOffered("Recipient".into())))
+impl KmsRequest<'_> {
+    fn refuse_recipient(&self) -> Result<(), ApiCallError> {
+        self.input.recipient.get().map_or(Ok(()), |_| {
+            Err(ApiCallError::NotOffered("Recipient".into()))
+        })
     }
 
     /// The id of the KMS key that encrypted the request's `CiphertextBlob`.
-    pub(super) fn ciphertexts_key(&self) -> Result<String, Refusal> {
+    pub(super) fn ciphertexts_key(&self) -> Result<String, ApiCallError> {
         let blob = decoded(&self.input.ciphertext_blob, CIPHERTEXT_BYTES_MAX)?;
         Ok(Ciphertext::parse(&blob)
             .ok_or_else(invalid_ciphertext)?
@@ -103,7 +102,7 @@ impl Request<'_> {
             .to_owned())
     }
 
-    fn ciphertext_of(&self, cipher: Cipher<'_>, plaintext: Vec<u8>) -> Reply {
+    fn ciphertext_of(&self, cipher: EncryptionParameters<'_>, plaintext: Vec<u8>) -> Reply {
         cipher.require_symmetric()?;
         let key = self.enabled_key(cipher.key.required()?)?;
         let blob = Ciphertext::encrypt(
@@ -117,14 +116,14 @@ impl Request<'_> {
     }
 
     /// Decrypts the request's ciphertext. Returns the key's ARN and the plaintext.
-    fn open(&self, cipher: Cipher<'_>) -> Result<(String, Vec<u8>), Refusal> {
+    fn open(&self, cipher: EncryptionParameters<'_>) -> Result<(String, Vec<u8>), ApiCallError> {
         cipher.require_symmetric()?;
         let blob = decoded(&self.input.ciphertext_blob, CIPHERTEXT_BYTES_MAX)?;
         let ciphertext = Ciphertext::parse(&blob).ok_or_else(invalid_ciphertext)?;
         if let Some(named) = cipher.key.text()
             && self.any_key(named)?.id != ciphertext.key_id
         {
-            return Err(Refusal::coded(
+            return Err(ApiCallError::coded(
                 "IncorrectKeyException",
                 "The key ID in the request does not identify a CMK that can perform this operation.",
             ));
@@ -172,7 +171,7 @@ impl Request<'_> {
                 (Some("AES_128"), None) => 16,
                 (None, Some(count)) => count,
                 _ => {
-                    return Err(Refusal::Invalid(
+                    return Err(ApiCallError::Invalid(
                         "Specify either NumberOfBytes, or a KeySpec of AES_256 or AES_128.".into(),
                     ));
                 }
@@ -187,8 +186,8 @@ impl Request<'_> {
         self.refuse_recipient()?;
         self.input.custom_key_store_id.only("")?;
         let count = self.input.number_of_bytes.within(1..=RANDOM_BYTES_MAX)?;
-        let count =
-            count.ok_or_else(|| Refusal::Invalid("The request needs NumberOfBytes.".into()))?;
+        let count = count
+            .ok_or_else(|| ApiCallError::Invalid("The request needs NumberOfBytes.".into()))?;
         Ok(json!({ "Plaintext": BASE64_STANDARD.encode(random_bytes(count)) }))
     }
 }

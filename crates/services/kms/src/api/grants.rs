@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::frame::{Refusal, Reply, date};
+use quorate_wire::frame::{ApiCallError, Reply, date};
 use serde_json::json;
 
 use quorate_base::UnixMillis;
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 
-use super::refusal::quota;
-use super::request::Request;
-use crate::access::{Access, Grant};
+use super::errors::quota;
+use super::request::KmsRequest;
+use crate::access::{Grant, KeyPolicyAndGrants};
 use crate::ciphertext::EncryptionContext;
 use crate::key::KmsKey;
 
@@ -22,19 +22,19 @@ const OPERATIONS: &[&str] = &[
     "RetireGrant", "DescribeKey", "GenerateDataKeyPair", "GenerateDataKeyPairWithoutPlaintext",
 ];
 
-impl Request<'_> {
+impl KmsRequest<'_> {
     /// The request's grant constraints, by kind. Terraform sends the unused kind as an empty map.
-    pub(super) fn constraints(&self) -> Result<BTreeMap<String, EncryptionContext>, Refusal> {
+    pub(super) fn constraints(&self) -> Result<BTreeMap<String, EncryptionContext>, ApiCallError> {
         let mut requested: BTreeMap<String, EncryptionContext> =
             self.input.constraints.parse()?.unwrap_or_default();
         requested.retain(|_, pairs| !pairs.is_empty());
         Ok(requested)
     }
 
-    fn requested_grant(&self) -> Result<Grant, Refusal> {
+    fn requested_grant(&self) -> Result<Grant, ApiCallError> {
         let requested = Some(self.constraints()?).filter(|requested| !requested.is_empty());
         let constraint = serde_json::from_value(json!(requested)).map_err(|_| {
-            Refusal::Invalid(
+            ApiCallError::Invalid(
                 "Constraints takes either EncryptionContextEquals or EncryptionContextSubset."
                     .into(),
             )
@@ -63,12 +63,16 @@ impl Request<'_> {
         } else {
             return Ok(grant);
         };
-        Err(Refusal::Invalid(why))
+        Err(ApiCallError::Invalid(why))
     }
 
-    async fn set_grants(&self, stored: &Stored<KmsKey>, grants: BTreeMap<String, Grant>) -> Reply {
-        let access = Access::new(stored.record.access.policy.clone(), grants)
-            .map_err(|why| Refusal::Invalid(why.to_string()))?;
+    async fn set_grants(
+        &self,
+        stored: &StoredRecord<KmsKey>,
+        grants: BTreeMap<String, Grant>,
+    ) -> Reply {
+        let access = KeyPolicyAndGrants::new(stored.record.access.policy.clone(), grants)
+            .map_err(|why| ApiCallError::Invalid(why.to_string()))?;
         self.refuse_dry_run()?;
         self.change(stored, |key| key.access = access).await
     }
@@ -100,7 +104,7 @@ impl Request<'_> {
     }
 
     /// The KMS key and the id of the grant to retire or revoke.
-    pub(super) fn named_grant(&self) -> Result<(Stored<KmsKey>, &str), Refusal> {
+    pub(super) fn named_grant(&self) -> Result<(StoredRecord<KmsKey>, &str), ApiCallError> {
         let token = self.input.grant_token.text();
         let (key, id) = match token.and_then(|token| token.split_once('.')) {
             Some((key, id)) => (self.any_key(key)?, id),
@@ -110,7 +114,9 @@ impl Request<'_> {
             ),
         };
         if !key.record.access.grants.contains_key(id) {
-            return Err(Refusal::NotFound(format!("Grant ID {id:.128} not found")));
+            return Err(ApiCallError::NotFound(format!(
+                "Grant ID {id:.128} not found"
+            )));
         }
         Ok((key, id))
     }

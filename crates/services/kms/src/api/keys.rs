@@ -1,36 +1,36 @@
 //! KMS's API operations that create, describe, enable, disable and delete keys.
 
-use quorate_wire::frame::{Refusal, Reply, date};
+use quorate_wire::frame::{ApiCallError, Reply, date};
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
 
-use super::refusal::{invalid_state, quota};
-use super::request::{MANAGED, Request};
-use crate::key::{KeyState, KmsKey, Material, SYMMETRIC, days_after};
+use super::errors::{invalid_state, quota};
+use super::request::{KmsRequest, MANAGED};
+use crate::key::{KeyMaterial, KeyState, KmsKey, SYMMETRIC, days_after};
 
 /// The most KMS keys in a region. Every process of a region holds a copy of the catalog.
 const KEYS_MAX: usize = 2_000;
 const DESCRIPTION_CHARS_MAX: usize = 8_192;
 
-fn description(text: String) -> Result<String, Refusal> {
+fn description(text: String) -> Result<String, ApiCallError> {
     if text.chars().count() > DESCRIPTION_CHARS_MAX {
-        return Err(Refusal::Invalid(format!(
+        return Err(ApiCallError::Invalid(format!(
             "Description has at most {DESCRIPTION_CHARS_MAX} characters."
         )));
     }
     Ok(text)
 }
 
-impl Request<'_> {
+impl KmsRequest<'_> {
     pub(super) async fn create_key(&self) -> Reply {
         self.input.key_spec.only(SYMMETRIC)?;
         self.input.customer_master_key_spec.only(SYMMETRIC)?;
         self.input.key_usage.only("ENCRYPT_DECRYPT")?;
         self.input.origin.only("AWS_KMS")?;
         if self.input.multi_region.is_true() {
-            return Err(Refusal::NotOffered("MultiRegion true".into()));
+            return Err(ApiCallError::NotOffered("MultiRegion true".into()));
         }
         self.input.custom_key_store_id.only("")?;
         self.input.xks_key_id.only("")?;
@@ -50,7 +50,7 @@ impl Request<'_> {
             description: description(self.input.description.cloned().unwrap_or_default())?,
             access: super::policies::access(policy, Default::default())?,
             tags: self.tag_change()?.added,
-            materials: vec![Material::random(now)],
+            materials: vec![KeyMaterial::random(now)],
             ..KmsKey::default()
         };
         self.catalog.commit(Txn::new().insert(&id, &key)).await?;
@@ -87,7 +87,7 @@ impl Request<'_> {
     }
 
     /// The entries of a `ListKeys` response, each with its key's id.
-    pub(super) fn key_entries(&self) -> Result<Vec<(String, Value)>, Refusal> {
+    pub(super) fn key_entries(&self) -> Result<Vec<(String, Value)>, ApiCallError> {
         let mut entries = Vec::new();
         self.view().visit(|id, _, key: &KmsKey| {
             entries.push((id.to_owned(), json!({ "KeyId": id, "KeyArn": key.arn })))

@@ -2,12 +2,12 @@
 
 mod aliases;
 mod encryption;
+mod errors;
 mod grants;
 mod keys;
 mod model;
 mod permissions;
 mod policies;
-mod refusal;
 mod request;
 mod rotation;
 mod service;

@@ -1,27 +1,31 @@
 //! The permissions that each operation needs.
 
-use quorate_wire::access::{Need, PolicyKind, keys};
-use quorate_wire::frame::Refusal;
+use quorate_wire::access::{PolicyKind, RequiredPermission, condition_keys};
+use quorate_wire::frame::ApiCallError;
 use quorate_wire::model::Operations;
 
-use super::encryption::Cipher;
-use super::request::Request;
-use crate::access::{Constraint, Grant};
+use super::encryption::EncryptionParameters;
+use super::request::KmsRequest;
+use crate::access::{Grant, GrantConstraint};
 use crate::api::model::Op;
-use crate::needs::{on_key, with_context, with_spec};
+use crate::key_permissions::{on_key, with_context, with_spec};
 
-fn with_constraint(need: Need, grant: &Grant) -> Need {
+fn with_constraint(need: RequiredPermission, grant: &Grant) -> RequiredPermission {
     let (kind, context) = match &grant.constraint {
-        Some(Constraint::EncryptionContextEquals(context)) => ("EncryptionContextEquals", context),
-        Some(Constraint::EncryptionContextSubset(context)) => ("EncryptionContextSubset", context),
+        Some(GrantConstraint::EncryptionContextEquals(context)) => {
+            ("EncryptionContextEquals", context)
+        }
+        Some(GrantConstraint::EncryptionContextSubset(context)) => {
+            ("EncryptionContextSubset", context)
+        }
         None => return need,
     };
     let pairs = context.iter().map(|(name, value)| (&**name, &**value));
-    with_context(need, pairs).key(keys::kms::GrantConstraintType, [kind])
+    with_context(need, pairs).key(condition_keys::kms::GrantConstraintType, [kind])
 }
 
-impl Request<'_> {
-    pub(super) fn needs(&self) -> Result<Vec<Need>, Refusal> {
+impl KmsRequest<'_> {
+    pub(super) fn needs(&self) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let operation = self.operation.name();
         let input = self.input;
         let action = format!("kms:{operation}");
@@ -30,30 +34,34 @@ impl Request<'_> {
             Op::CreateKey => {
                 return Ok(self
                     .tag_change()?
-                    .needs(self.with_policy(with_spec(Need::new(action, "*")))));
+                    .needs(self.with_policy(with_spec(RequiredPermission::new(action, "*")))));
             }
             Op::CreateAlias | Op::UpdateAlias | Op::DeleteAlias => return self.alias_needs(action),
             Op::ReEncrypt => {
-                let from = self.opening_need("ReEncryptFrom", input.source())?;
+                let from = self.decrypt_permission("ReEncryptFrom", input.source())?;
                 let to = self.encryption_need("ReEncryptTo", input.destination())?;
                 let is_same = from.resource == to.resource;
-                let keyed = |need: Need| need.key(keys::kms::ReEncryptOnSameKey, [is_same]);
+                let keyed = |need: RequiredPermission| {
+                    need.key(condition_keys::kms::ReEncryptOnSameKey, [is_same])
+                };
                 return Ok(vec![keyed(from), keyed(to)]);
             }
-            Op::Decrypt => self.opening_need(operation, input.cipher())?,
+            Op::Decrypt => self.decrypt_permission(operation, input.cipher())?,
             Op::Encrypt | Op::GenerateDataKey | Op::GenerateDataKeyWithoutPlaintext => {
                 self.encryption_need(operation, input.cipher())?
             }
-            Op::ListKeys | Op::ListAliases | Op::GenerateRandom => Need::new(action, "*"),
+            Op::ListKeys | Op::ListAliases | Op::GenerateRandom => {
+                RequiredPermission::new(action, "*")
+            }
             Op::TagResource | Op::UntagResource => return Ok(self.tag_change()?.needs(own()?)),
             Op::PutKeyPolicy => self.with_policy(self.with_policy_name(own()?)),
             Op::GetKeyPolicy => self.with_policy_name(own()?),
             Op::ScheduleKeyDeletion => own()?.key(
-                keys::kms::ScheduleKeyDeletionPendingWindowInDays,
+                condition_keys::kms::ScheduleKeyDeletionPendingWindowInDays,
                 input.pending_window_in_days.cloned().or(Some(30)),
             ),
             Op::EnableKeyRotation => own()?.key(
-                keys::kms::RotationPeriodInDays,
+                condition_keys::kms::RotationPeriodInDays,
                 input.rotation_period_in_days.cloned().or(Some(365)),
             ),
             Op::CreateGrant => self.with_grant(own()?)?,
@@ -86,27 +94,40 @@ impl Request<'_> {
 
     /// The permission needed for an operation on a key. A key that does not exist is authorized by its name, so that a caller
     /// without permissions is refused either way.
-    fn need(&self, operation: &str, name: Option<&str>) -> Result<Need, Refusal> {
+    fn need(
+        &self,
+        operation: &str,
+        name: Option<&str>,
+    ) -> Result<RequiredPermission, ApiCallError> {
         let name = name.unwrap_or("*");
         match self.any_key(name) {
             Ok(key) => Ok(on_key(self.view(), operation, &key)?.key(
-                keys::kms::RequestAlias,
+                condition_keys::kms::RequestAlias,
                 name.find("alias/").map(|at| &name[at..]),
             )),
-            Err(Refusal::NotFound(_)) => {
-                Ok(Need::new(format!("kms:{operation}"), self.arn_of(name)))
-            }
+            Err(ApiCallError::NotFound(_)) => Ok(RequiredPermission::new(
+                format!("kms:{operation}"),
+                self.arn_of(name),
+            )),
             Err(other) => Err(other),
         }
     }
 
-    fn encryption_need(&self, operation: &str, cipher: Cipher<'_>) -> Result<Need, Refusal> {
+    fn encryption_need(
+        &self,
+        operation: &str,
+        cipher: EncryptionParameters<'_>,
+    ) -> Result<RequiredPermission, ApiCallError> {
         self.with_context(self.need(operation, cipher.key.text())?, cipher)
     }
 
     /// The permission needed to decrypt, on the KMS key that the ciphertext names. The key name in the request is used only if it
     /// refers to that same key.
-    fn opening_need(&self, operation: &str, cipher: Cipher<'_>) -> Result<Need, Refusal> {
+    fn decrypt_permission(
+        &self,
+        operation: &str,
+        cipher: EncryptionParameters<'_>,
+    ) -> Result<RequiredPermission, ApiCallError> {
         let actual = self.need(operation, self.ciphertexts_key().ok().as_deref())?;
         let named = self.encryption_need(operation, cipher)?;
         if named.resource == actual.resource {
@@ -115,7 +136,11 @@ impl Request<'_> {
         self.with_context(actual, cipher)
     }
 
-    fn with_context(&self, need: Need, cipher: Cipher<'_>) -> Result<Need, Refusal> {
+    fn with_context(
+        &self,
+        need: RequiredPermission,
+        cipher: EncryptionParameters<'_>,
+    ) -> Result<RequiredPermission, ApiCallError> {
         let context = cipher.context()?;
         Ok(with_context(
             need,
@@ -125,41 +150,50 @@ impl Request<'_> {
         ))
     }
 
-    fn with_policy_name(&self, need: Need) -> Need {
-        need.key(keys::kms::PolicyName, self.input.policy_name.text())
+    fn with_policy_name(&self, need: RequiredPermission) -> RequiredPermission {
+        need.key(
+            condition_keys::kms::PolicyName,
+            self.input.policy_name.text(),
+        )
     }
 
-    fn with_policy(&self, need: Need) -> Need {
+    fn with_policy(&self, need: RequiredPermission) -> RequiredPermission {
         need.bringing(self.input.policy.text(), PolicyKind::Key)
             .key(
-                keys::kms::BypassPolicyLockoutSafetyCheck,
+                condition_keys::kms::BypassPolicyLockoutSafetyCheck,
                 self.input.bypass_policy_lockout_safety_check.get(),
             )
     }
 
-    fn with_grant(&self, need: Need) -> Result<Need, Refusal> {
+    fn with_grant(&self, need: RequiredPermission) -> Result<RequiredPermission, ApiCallError> {
         let constraints = self.constraints()?;
         let pairs = constraints
             .values()
             .flatten()
             .map(|(name, value)| (name.as_str(), value.as_str()));
         Ok(with_context(need, pairs)
-            .key(keys::kms::GrantConstraintType, constraints.keys())
-            .key(keys::kms::GrantOperations, self.input.operations.items())
+            .key(condition_keys::kms::GrantConstraintType, constraints.keys())
             .key(
-                keys::kms::GranteePrincipal,
+                condition_keys::kms::GrantOperations,
+                self.input.operations.items(),
+            )
+            .key(
+                condition_keys::kms::GranteePrincipal,
                 self.input.grantee_principal.text(),
             )
             .key(
-                keys::kms::RetiringPrincipal,
+                condition_keys::kms::RetiringPrincipal,
                 self.input.retiring_principal.text(),
             ))
     }
 
     /// The IAM permissions that a KMS alias operation needs: on the alias, on the key that it names, and on its new target key.
-    fn alias_needs(&self, action: String) -> Result<Vec<Need>, Refusal> {
+    fn alias_needs(&self, action: String) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let alias = self.input.alias_name.text();
-        let mut needs = vec![Need::new(action, self.arn(alias.unwrap_or("alias/*")))];
+        let mut needs = vec![RequiredPermission::new(
+            action,
+            self.arn(alias.unwrap_or("alias/*")),
+        )];
         if self.operation != Op::CreateAlias {
             needs.push(self.need(self.operation.name(), alias)?);
         }

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_wire::frame::{Refusal, Reply};
+use quorate_wire::frame::{ApiCallError, Reply};
 use serde_json::json;
 
-use super::refusal::quota;
-use super::request::Request;
-use crate::access::{Access, Grant};
+use super::errors::quota;
+use super::request::KmsRequest;
+use crate::access::{Grant, KeyPolicyAndGrants};
 
 const NAME: &str = "default";
 const POLICY_BYTES_MAX: usize = 32_768;
@@ -16,15 +16,15 @@ const POLICY_BYTES_MAX: usize = 32_768;
 pub(super) fn access(
     policy: String,
     grants: BTreeMap<String, Grant>,
-) -> Result<Arc<Access>, Refusal> {
+) -> Result<Arc<KeyPolicyAndGrants>, ApiCallError> {
     if policy.len() > POLICY_BYTES_MAX {
         return Err(quota(POLICY_BYTES_MAX, "bytes in a key policy"));
     }
-    Access::new(policy, grants)
-        .map_err(|why| Refusal::coded("MalformedPolicyDocumentException", why))
+    KeyPolicyAndGrants::new(policy, grants)
+        .map_err(|why| ApiCallError::coded("MalformedPolicyDocumentException", why))
 }
 
-impl Request<'_> {
+impl KmsRequest<'_> {
     /// AWS's default key policy, which leaves all decisions to the account's IAM policies.
     pub(super) fn default_policy(&self) -> String {
         let statement = json!({
@@ -38,11 +38,11 @@ impl Request<'_> {
             .to_string()
     }
 
-    fn check_policy_name(&self) -> Result<(), Refusal> {
+    fn check_policy_name(&self) -> Result<(), ApiCallError> {
         self.input
             .policy_name
             .only(NAME)
-            .map_err(|_| Refusal::NotFound("No such policy exists".into()))
+            .map_err(|_| ApiCallError::NotFound("No such policy exists".into()))
     }
 
     pub(super) async fn put_policy(&self) -> Reply {

@@ -1,17 +1,17 @@
 //! One call: its request parameters, the key that it names, and the page that it asks for.
 
-use quorate_wire::frame::{Member, Pager, Refusal, Reply};
+use quorate_wire::frame::{ApiCallError, Member, Pager, Reply};
 use serde_json::{Value, json};
 
 use quorate_base::{Revision, UnixMillis};
-use quorate_control::{Catalog, Stored, View};
-use quorate_wire::service::Call;
+use quorate_control::{Catalog, StoredRecord, View};
+use quorate_wire::service::VerifiedCall;
 
-use super::refusal::invalid_state;
+use super::errors::invalid_state;
 use crate::api::model::{Input, Op};
 use crate::key::{KeyState, KmsKey};
-use crate::lock::{require_usable, write_key};
 use crate::names::find;
+use crate::unusable_keys::{require_usable, write_key};
 
 /// The AWS-managed default keys of services. They have no catalog record and no key material, and each one's alias is its id.
 pub(super) const MANAGED: [&str; 4] = [
@@ -22,8 +22,8 @@ pub(super) const MANAGED: [&str; 4] = [
 ];
 const PAGE_DEFAULT: u64 = 100;
 
-pub(super) struct Request<'a> {
-    pub(super) call: &'a Call,
+pub(super) struct KmsRequest<'a> {
+    pub(super) call: &'a VerifiedCall,
     pub(super) operation: Op,
     pub(super) catalog: &'a Catalog,
     pub(super) input: &'a Input,
@@ -31,14 +31,14 @@ pub(super) struct Request<'a> {
     pub(super) is_forwarded: bool,
 }
 
-impl Request<'_> {
+impl KmsRequest<'_> {
     pub(super) fn view(&self) -> &View {
         self.catalog.view()
     }
 
-    pub(super) fn refuse_dry_run(&self) -> Result<(), Refusal> {
+    pub(super) fn refuse_dry_run(&self) -> Result<(), ApiCallError> {
         if self.input.dry_run.is_true() {
-            return Err(Refusal::coded(
+            return Err(ApiCallError::coded(
                 "DryRunOperationException",
                 "The request would have succeeded, but the DryRun option is set.",
             ));
@@ -63,7 +63,7 @@ impl Request<'_> {
     }
 
     /// Looks up a customer-managed or AWS-managed KMS key by its id, ARN or alias.
-    pub(super) fn any_key(&self, name: &str) -> Result<Stored<KmsKey>, Refusal> {
+    pub(super) fn any_key(&self, name: &str) -> Result<StoredRecord<KmsKey>, ApiCallError> {
         let arn = self.arn_of(name);
         if let Some(id) = MANAGED.into_iter().find(|id| self.arn(id) == arn) {
             let record = KmsKey {
@@ -71,14 +71,14 @@ impl Request<'_> {
                 access: super::policies::access(self.default_policy(), Default::default())?,
                 ..KmsKey::default()
             };
-            return Ok(Stored {
+            return Ok(StoredRecord {
                 id: id.to_owned(),
                 revision: Revision::default(),
                 record,
             });
         }
         find(self.view(), name)?.ok_or_else(|| {
-            Refusal::NotFound(match arn.contains(":alias/") {
+            ApiCallError::NotFound(match arn.contains(":alias/") {
                 true => format!("Alias {arn:.400} is not found."),
                 false => format!("Key '{arn:.400}' does not exist"),
             })
@@ -86,14 +86,14 @@ impl Request<'_> {
     }
 
     /// Looks up the KMS key that the request's `KeyId` names, for an operation that does not modify the key.
-    pub(super) fn key(&self) -> Result<Stored<KmsKey>, Refusal> {
+    pub(super) fn key(&self) -> Result<StoredRecord<KmsKey>, ApiCallError> {
         self.any_key(self.input.key_id.required()?)
     }
 
-    fn users_key(&self, name: &str) -> Result<Stored<KmsKey>, Refusal> {
+    fn users_key(&self, name: &str) -> Result<StoredRecord<KmsKey>, ApiCallError> {
         let key = self.any_key(name)?;
         if MANAGED.contains(&key.id.as_str()) {
-            return Err(Refusal::coded(
+            return Err(ApiCallError::coded(
                 "AccessDeniedException",
                 format!(
                     "{} is managed by its service. Create a key of your own for this operation.",
@@ -104,18 +104,21 @@ impl Request<'_> {
         Ok(key)
     }
 
-    pub(super) fn enabled_key(&self, name: &str) -> Result<Stored<KmsKey>, Refusal> {
+    pub(super) fn enabled_key(&self, name: &str) -> Result<StoredRecord<KmsKey>, ApiCallError> {
         let key = self.users_key(name)?;
         require_usable(self.view(), Some(&key.id))?;
         Ok(key)
     }
 
     /// A key that is to be changed. As at AWS, an alias cannot name it.
-    pub(super) fn key_by_id(&self, member: &Member<String>) -> Result<Stored<KmsKey>, Refusal> {
+    pub(super) fn key_by_id(
+        &self,
+        member: &Member<String>,
+    ) -> Result<StoredRecord<KmsKey>, ApiCallError> {
         let name = member.required()?;
         let key = self.users_key(name)?;
         if name.contains("alias/") {
-            return Err(Refusal::Invalid(format!(
+            return Err(ApiCallError::Invalid(format!(
                 "{} must be a key's id or ARN: this operation takes no alias.",
                 member.name
             )));
@@ -124,7 +127,10 @@ impl Request<'_> {
     }
 
     /// As `key_by_id`, but also rejects a KMS key that is pending deletion.
-    pub(super) fn living_key(&self, member: &Member<String>) -> Result<Stored<KmsKey>, Refusal> {
+    pub(super) fn living_key(
+        &self,
+        member: &Member<String>,
+    ) -> Result<StoredRecord<KmsKey>, ApiCallError> {
         let key = self.key_by_id(member)?;
         match key.record.state {
             // Terraform looks for the words "is pending deletion" in this error.
@@ -137,7 +143,7 @@ impl Request<'_> {
 
     pub(super) async fn change(
         &self,
-        stored: &Stored<KmsKey>,
+        stored: &StoredRecord<KmsKey>,
         change: impl FnOnce(&mut KmsKey),
     ) -> Reply {
         let mut key = stored.record.clone();

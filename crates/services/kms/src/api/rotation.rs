@@ -1,19 +1,19 @@
 //! Rotation of a key's material, by schedule and on demand.
 
-use quorate_wire::frame::{Refusal, Reply, date};
+use quorate_wire::frame::{ApiCallError, Reply, date};
 use serde_json::json;
 
 use quorate_base::UnixMillis;
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 
-use super::refusal::quota;
-use super::request::Request;
-use crate::key::{KeyState, KmsKey, Material, Rotation};
+use super::errors::quota;
+use super::request::KmsRequest;
+use crate::key::{KeyMaterial, KeyState, KmsKey, RotationSchedule};
 
 const ON_DEMAND_MAX: usize = 25;
 
-impl Request<'_> {
-    fn rotatable_key(&self) -> Result<Stored<KmsKey>, Refusal> {
+impl KmsRequest<'_> {
+    fn rotatable_key(&self) -> Result<StoredRecord<KmsKey>, ApiCallError> {
         self.enabled_key(&self.key_by_id(&self.input.key_id)?.id)
     }
 
@@ -30,8 +30,10 @@ impl Request<'_> {
             .record
             .rotation
             .map_or_else(UnixMillis::now, |rotation| rotation.since);
-        self.change(&stored, |key| key.rotation = Some(Rotation { days, since }))
-            .await
+        self.change(&stored, |key| {
+            key.rotation = Some(RotationSchedule { days, since })
+        })
+        .await
     }
 
     pub(super) async fn disable_rotation(&self) -> Reply {
@@ -62,9 +64,9 @@ impl Request<'_> {
         if earlier.count() >= ON_DEMAND_MAX {
             return Err(quota(ON_DEMAND_MAX, "rotations on demand"));
         }
-        let material = Material {
+        let material = KeyMaterial {
             is_on_demand: true,
-            ..Material::random(UnixMillis::now())
+            ..KeyMaterial::random(UnixMillis::now())
         };
         self.change(&stored, |key| key.materials.push(material))
             .await?;
@@ -74,7 +76,7 @@ impl Request<'_> {
     pub(super) fn list_rotations(&self) -> Reply {
         self.input.include_key_material.only("ROTATIONS_ONLY")?;
         let key = self.key()?.record;
-        let entry = |(generation, material): (usize, &Material)| {
+        let entry = |(generation, material): (usize, &KeyMaterial)| {
             let view = json!({
                 "KeyId": key.arn,
                 "RotationDate": date(material.created_at),

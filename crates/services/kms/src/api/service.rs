@@ -3,16 +3,19 @@
 use std::collections::BTreeMap;
 
 use http::StatusCode;
-use quorate_wire::access::Need;
+use quorate_wire::access::RequiredPermission;
 use quorate_wire::error::bad;
-use quorate_wire::frame::{Api, Codes, Format, Member, Output, Parsed, Refusal, Reply, require};
+use quorate_wire::frame::{
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, Member, OperationOutput, ParsedCall,
+    Reply, require,
+};
 use serde_json::{Map, Value};
 
 use quorate_base::RegionName;
 use quorate_control::{Catalog, retry};
-use quorate_wire::service::{Call, Side};
+use quorate_wire::service::{LocalOrUpstream, VerifiedCall};
 
-use super::request::Request;
+use super::request::KmsRequest;
 use crate::api::model::{Input, Op};
 use crate::key::{KeyState, KmsKey};
 use crate::names::find;
@@ -41,17 +44,21 @@ impl KmsService {
     /// Reads a parsed call, after bringing the catalog view up to date. So no gateway uses a key that another one has disabled.
     async fn read_fresh<'a>(
         &'a self,
-        parsed: &'a Parsed<'a, Self>,
-    ) -> Result<Request<'a>, Refusal> {
+        parsed: &'a ParsedCall<'a, Self>,
+    ) -> Result<KmsRequest<'a>, ApiCallError> {
         let request = self.read(parsed)?;
         request.catalog.read::<KmsKey>("").await?;
         Ok(request)
     }
 
-    fn read<'a>(&'a self, parsed: &'a Parsed<'a, Self>) -> Result<Request<'a>, Refusal> {
+    fn read<'a>(
+        &'a self,
+        parsed: &'a ParsedCall<'a, Self>,
+    ) -> Result<KmsRequest<'a>, ApiCallError> {
         let call = parsed.call;
-        let unserved = || Refusal::Invalid(format!("This gateway does not serve {}.", call.region));
-        Ok(Request {
+        let unserved =
+            || ApiCallError::Invalid(format!("This gateway does not serve {}.", call.region));
+        Ok(KmsRequest {
             call,
             operation: parsed.operation,
             catalog: self.regions.get(&call.region).ok_or_else(unserved)?,
@@ -61,7 +68,7 @@ impl KmsService {
     }
 }
 
-async fn dispatch(request: Request<'_>) -> Reply {
+async fn dispatch(request: KmsRequest<'_>) -> Reply {
     match request.operation {
         Op::CreateKey => request.create_key().await,
         Op::DescribeKey => request.describe_key(),
@@ -99,7 +106,7 @@ async fn dispatch(request: Request<'_>) -> Reply {
 
 /// Decides whether a call is served here or forwarded. New keys are made at the forwarded endpoint, whose services need them.
 /// Keys from before KMS was forwarded stay here.
-fn side(request: &Request<'_>) -> Result<Side, Refusal> {
+fn side(request: &KmsRequest<'_>) -> Result<LocalOrUpstream, ApiCallError> {
     let input = request.input;
     let members = [&input.key_id, &input.target_key_id, &input.alias_name];
     for name in members.into_iter().filter_map(Member::text) {
@@ -107,56 +114,65 @@ fn side(request: &Request<'_>) -> Result<Side, Refusal> {
         let is_of_tables = request.operation == Op::DescribeKey
             && request.arn_of(name) == request.arn("alias/aws/dynamodb");
         if is_of_tables || find::<KmsKey>(request.view(), name)?.is_some() {
-            return Ok(Side::Here);
+            return Ok(LocalOrUpstream::Here);
         }
     }
     let is_first_page = request.is_joined() && input.marker.get().is_none();
     Ok(match request.operation {
-        Op::ListKeys if is_first_page => Side::Both("Keys"),
-        Op::ListAliases if is_first_page => Side::Both("Aliases"),
-        _ if request.ciphertexts_key().is_ok() || request.named_grant().is_ok() => Side::Here,
-        _ => Side::There,
+        Op::ListKeys if is_first_page => LocalOrUpstream::Both("Keys"),
+        Op::ListAliases if is_first_page => LocalOrUpstream::Both("Aliases"),
+        _ if request.ciphertexts_key().is_ok() || request.named_grant().is_ok() => {
+            LocalOrUpstream::Here
+        }
+        _ => LocalOrUpstream::There,
     })
 }
 
 quorate_wire::into_service!(KmsService);
 
-impl Api for KmsService {
+impl FrameworkApi for KmsService {
     const SIGNING_NAME: &'static str = "kms";
     const TARGET: Option<&'static str> = Some("TrentService.");
-    const FORMAT: Format = Format::Json;
-    const CODES: Codes = Codes {
+    const FORMAT: ApiFormat = ApiFormat::Json;
+    const CODES: ErrorCodeTable = ErrorCodeTable {
         bad_token: bad("InvalidMarkerException"),
         not_found: bad("NotFoundException"),
         conflict: bad("AlreadyExistsException"),
         not_offered: bad("UnsupportedOperationException"),
         unavailable: (StatusCode::INTERNAL_SERVER_ERROR, "KMSInternalException"),
-        ..Codes::with_invalid("ValidationException")
+        ..ErrorCodeTable::with_invalid("ValidationException")
     };
     type Op = Op;
     type Input = Input;
 
-    fn decode(call: &Call) -> Result<(String, Map<String, Value>), Refusal> {
+    fn decode(call: &VerifiedCall) -> Result<(String, Map<String, Value>), ApiCallError> {
         require(call.body.len() <= BODY_BYTES_MAX, || {
             format!("A request has at most {BODY_BYTES_MAX} bytes.")
         })?;
         Self::FORMAT.decode(call)
     }
 
-    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
+    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
         // Forward the call if it cannot be read here: the external endpoint may know a region that Quorate does not. A catalog
         // error is ignored, as the call itself will hit it again.
-        self.read(parsed)
-            .map_or(Side::There, |request| side(&request).unwrap_or(Side::Here))
+        self.read(parsed).map_or(LocalOrUpstream::There, |request| {
+            side(&request).unwrap_or(LocalOrUpstream::Here)
+        })
     }
 
-    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+    async fn permissions(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.read_fresh(parsed).await?.needs()
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
         retry(|| async { dispatch(self.read_fresh(parsed).await?).await })
             .await
-            .map(Output::Json)
+            .map(OperationOutput::Json)
     }
 }

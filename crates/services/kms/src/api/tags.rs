@@ -1,13 +1,13 @@
 //! The tags of a key.
 
-use quorate_wire::frame::{Refusal, Reply, TagChange};
+use quorate_wire::frame::{ApiCallError, Reply, TagChange};
 use serde_json::json;
 
-use super::refusal::invalid_tags;
-use super::request::Request;
+use super::errors::invalid_tags;
+use super::request::KmsRequest;
 
-impl Request<'_> {
-    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, Refusal> {
+impl KmsRequest<'_> {
+    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, ApiCallError> {
         TagChange::read(&self.input.tags, &self.input.tag_keys).map_err(invalid_tags)
     }
 

@@ -7,7 +7,7 @@ use quorate_control::Record;
 use super::*;
 use crate::key::KmsKey;
 use crate::names::Alias;
-use crate::{KeyError, Lock};
+use crate::{KeyError, UnusableKeyRecord};
 
 const ID: &str = "00000000-0000-4000-8000-000000000000";
 const ARN: &str = "arn:aws:kms:us-east-1:123456789012:key/00000000-0000-4000-8000-000000000000";
@@ -81,7 +81,8 @@ fn released_states_aliases_and_locks_keep_their_form() {
         ("PendingDeletion", "KMSInvalidStateException"),
         ("Deleted", "NotFoundException"),
     ] {
-        let lock: Lock = released("kms/lock", json!({"arn": ARN, "cause": cause, "since": 1}));
+        let lock: UnusableKeyRecord =
+            released("kms/lock", json!({"arn": ARN, "cause": cause, "since": 1}));
         assert_eq!(lock.code(), code);
         assert!(KeyError::is_lock(&KeyError::Locked(lock).to_string()));
     }

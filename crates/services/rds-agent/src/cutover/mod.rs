@@ -2,12 +2,12 @@
 //!
 //! It runs apart from the members' reconcile loops, which a long table comparison or an unreachable region must not delay.
 
-mod calls;
-mod compare;
-mod deployment;
-mod global;
-mod heartbeats;
+mod blue_green;
+mod global_cluster;
+mod lag_tracker;
+mod table_comparison;
 mod tasks;
+mod writer_rpc;
 
-pub(super) use calls::route;
 pub(super) use tasks::run;
+pub(super) use writer_rpc::route;

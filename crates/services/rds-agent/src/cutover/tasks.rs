@@ -5,30 +5,30 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_control::{CatalogError, key_of};
-use quorate_rds::blue_green::{Deployment, Pair, Side, Writer};
+use quorate_rds::blue_green::{BlueGreenDeployment, BlueGreenPair, BlueGreenSide, BlueGreenWriter};
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::Instance;
 use tokio::task::JoinSet;
 
-use super::{deployment, global};
+use super::{blue_green, global_cluster};
 use crate::AgentHost;
 
 pub(super) const POLL_EVERY: Duration = Duration::from_millis(5);
 
 #[derive(Clone, PartialEq)]
-enum Duty {
-    Deployment(deployment::Duty),
+enum CutoverDuty {
+    Deployment(blue_green::BlueGreenDuty),
     /// A writer's work for the global cluster with this resource id.
     Global(String),
 }
 
 pub(crate) async fn run(host: &Arc<AgentHost>) {
     let mut changes = host.catalog.view().watch(&[
-        key_of::<Deployment>(""),
+        key_of::<BlueGreenDeployment>(""),
         key_of::<Instance>(""),
         key_of::<Cluster>(""),
     ]);
-    let mut tasks: Vec<((Duty, Writer), JoinSet<()>)> = Vec::new();
+    let mut tasks: Vec<((CutoverDuty, BlueGreenWriter), JoinSet<()>)> = Vec::new();
     loop {
         match duties(host) {
             Ok(mut due) => {
@@ -49,28 +49,30 @@ pub(crate) async fn run(host: &Arc<AgentHost>) {
     }
 }
 
-async fn perform(host: Arc<AgentHost>, (duty, writer): (Duty, Writer)) {
+async fn perform(host: Arc<AgentHost>, (duty, writer): (CutoverDuty, BlueGreenWriter)) {
     match duty {
-        Duty::Global(id) => global::run(host, id, writer).await,
-        Duty::Deployment(duty) => deployment::Task { host, duty, writer }.run().await,
+        CutoverDuty::Global(id) => global_cluster::run(host, id, writer).await,
+        CutoverDuty::Deployment(duty) => {
+            blue_green::BlueGreenTask { host, duty, writer }.run().await
+        }
     }
 }
 
-fn duties(host: &AgentHost) -> Result<Vec<(Duty, Writer)>, CatalogError> {
+fn duties(host: &AgentHost) -> Result<Vec<(CutoverDuty, BlueGreenWriter)>, CatalogError> {
     let view = host.catalog.view();
     let mut due = Vec::new();
-    let mut add = |duty, side: Option<&Side>| {
+    let mut add = |duty, side: Option<&BlueGreenSide>| {
         due.extend(
-            side.and_then(Side::writer)
+            side.and_then(BlueGreenSide::writer)
                 .filter(|it| it.node == host.config.node)
                 .map(|writer| (duty, writer)),
         )
     };
-    for stored in view.select(Deployment::needs_writers)? {
-        let pair = Pair::read(view, stored)?;
+    for stored in view.select(BlueGreenDeployment::needs_writers)? {
+        let pair = BlueGreenPair::read(view, stored)?;
         for (is_blue, side) in [(true, &pair.blue), (false, &pair.green)] {
             add(
-                Duty::Deployment(deployment::Duty {
+                CutoverDuty::Deployment(blue_green::BlueGreenDuty {
                     id: pair.stored.id.clone(),
                     stage: pair.stage().clone(),
                     is_blue,
@@ -82,7 +84,10 @@ fn duties(host: &AgentHost) -> Result<Vec<(Duty, Writer)>, CatalogError> {
 
     for stored in view.select(|it: &Cluster| it.global.is_some())? {
         if let Some(own) = stored.record.global.clone() {
-            add(Duty::Global(own.global), Some(&Side::Cluster(stored)));
+            add(
+                CutoverDuty::Global(own.global),
+                Some(&BlueGreenSide::Cluster(stored)),
+            );
         }
     }
     Ok(due)

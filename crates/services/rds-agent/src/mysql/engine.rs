@@ -5,40 +5,41 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use quorate_backup::LogRun;
+use quorate_backup::LogFileSeries;
 use quorate_base::Epoch;
-use quorate_control::Progress;
-use quorate_engines::trial::TrialBench;
+use quorate_control::ReconcileOutcome;
+use quorate_engines::smoke_test::SmokeTestEnvironment;
 use quorate_engines::{
-    Checksums, Comparison, EngineAccount, EngineError, LogPlace, MemberPaths, MemberRole,
-    SettingInfo, UpgradeTool,
+    ArchivedLogPosition, ChecksumComparison, EngineAccount, EngineError, MemberPaths, MemberRole,
+    SettingInfo, TableChecksums, UpgradeTool,
 };
-use quorate_integrity::{BadPage, ExtentCheck, InnodbPages, LogScan, PageFormat};
+use quorate_integrity::{BadPage, ExtentCheckDepth, InnodbPages, LogScanResult, PageFormat};
 use quorate_mysql::{
     MysqlPaths, MysqlUpgradeTool, RunningMysql, admin_password, check_data, describe_mysql,
-    forget_delay, last_transaction, log_ends_before, major_version_of, scan_logs, stand_alone,
+    forget_delay, last_transaction, log_ends_before, major_version_of, reset_replication,
+    scan_logs,
 };
-use quorate_rds::decide::member::{MemberFacts, UpstreamFacts};
-use quorate_rds::model::{LogOffset, MajorUpgrade, RestoreLog, Snapshot};
-use quorate_rds::offerings::Program;
+use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
+use quorate_rds::model::{LogOffset, LogToReplay, MajorUpgrade, Snapshot};
+use quorate_rds::offerings::EngineProgram;
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
+use crate::assignment::MemberAssignment;
+use crate::dependencies::AgentHost;
 use crate::engine::{InstanceEngine, InstanceServer};
-use crate::host::AgentHost;
-use crate::laid_log::Layout;
+use crate::engine_start::EngineStartOptions;
 use crate::log_check::{LogEnd, read_log};
-use crate::member::{Engine, Member};
-use crate::mysql::snapshot::MysqlSource;
+use crate::log_download::RestoreLogFolder;
+use crate::member_state::{LocalMember, RunningEngine};
+use crate::mysql::snapshot::MysqlSnapshotSource;
+use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::SnapshotError;
-use crate::starts::Start;
-use crate::taking::{Source, Wanted};
+use crate::snapshot_attempt::{SnapshotDataSource, SnapshotOptions};
 
-pub(crate) struct Mysql;
+pub(crate) struct MysqlEngine;
 
 #[async_trait]
-impl InstanceEngine for Mysql {
-    fn holds_data(&self, member: &Member) -> Result<bool, EngineError> {
+impl InstanceEngine for MysqlEngine {
+    fn holds_data(&self, member: &LocalMember) -> Result<bool, EngineError> {
         Ok(member.mysql_paths()?.holds_data())
     }
 
@@ -49,7 +50,7 @@ impl InstanceEngine for Mysql {
     async fn describe(
         &self,
         host: &AgentHost,
-        bench: &TrialBench,
+        bench: &SmokeTestEnvironment,
         version: &str,
     ) -> Result<Vec<SettingInfo>, String> {
         let found = host.mysql(version).map_err(|error| error.to_string())?;
@@ -58,28 +59,32 @@ impl InstanceEngine for Mysql {
             .map_err(|error| error.to_string())
     }
 
-    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+    async fn make_files(
+        &self,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         member.make_mysql_files(assignment).await
     }
 
     async fn waits_from_start(
         &self,
-        _member: &Member,
-        _assignment: &Assignment,
-    ) -> Result<bool, StepError> {
+        _member: &LocalMember,
+        _assignment: &MemberAssignment,
+    ) -> Result<bool, ReconcileError> {
         Ok(true)
     }
 
     async fn scan_log(
         &self,
-        member: &Member,
-        _assignment: &Assignment,
-    ) -> Result<Option<LogScan>, StepError> {
+        member: &LocalMember,
+        _assignment: &MemberAssignment,
+    ) -> Result<Option<LogScanResult>, ReconcileError> {
         let data = member.mysql_paths()?.data();
         read_log(move || scan_logs(&data)).await
     }
 
-    async fn lacks_received_log(&self, member: &Member) -> Result<bool, StepError> {
+    async fn lacks_received_log(&self, member: &LocalMember) -> Result<bool, ReconcileError> {
         let is_standby = member
             .marker()?
             .is_some_and(|it| it.role == MemberRole::Standby);
@@ -89,7 +94,7 @@ impl InstanceEngine for Mysql {
         let data = member.mysql_paths()?.data();
         let last = read_log(move || last_transaction(&data, received.source)).await;
         let unreadable =
-            |error: &StepError| tracing::warn!(%error, "a standby's log cannot be read");
+            |error: &ReconcileError| tracing::warn!(%error, "a standby's log cannot be read");
         Ok(!last
             .inspect_err(unreadable)
             .is_ok_and(|last| last >= received.number))
@@ -97,25 +102,27 @@ impl InstanceEngine for Mysql {
 
     async fn record_checkpoint(
         &self,
-        member: &Member,
-        _: &Assignment,
+        member: &LocalMember,
+        _: &MemberAssignment,
         due: Option<u64>,
-    ) -> Result<Option<u64>, StepError> {
+    ) -> Result<Option<u64>, ReconcileError> {
         Ok(member.record_versions(due).await?)
     }
 
     async fn lost_files(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        check: ExtentCheck,
-    ) -> Result<Vec<BadPage>, StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        check: ExtentCheckDepth,
+    ) -> Result<Vec<BadPage>, ReconcileError> {
         // InnoDB keeps each file's length in its header, and refuses a table that is missing.
         let mut lost = member.older_tables().await?;
         lost.extend(member.missing_log().await?);
         // A crash may tear an Aria page that its log then mends, so an only copy starts all the same.
         let instance = assignment.instance();
-        if check == ExtentCheck::Pages && (instance.topology.in_sync || instance.source.is_some()) {
+        if check == ExtentCheckDepth::Pages
+            && (instance.topology.in_sync || instance.source.is_some())
+        {
             lost.extend(member.bad_system_files().await?);
         }
         Ok(lost)
@@ -127,30 +134,30 @@ impl InstanceEngine for Mysql {
 
     async fn mend_log(
         &self,
-        _member: &Member,
-        _assignment: &Assignment,
-        _archived: &[LogRun<LogOffset>],
+        _member: &LocalMember,
+        _assignment: &MemberAssignment,
+        _archived: &[LogFileSeries<LogOffset>],
         _from: u64,
-    ) -> Result<bool, StepError> {
+    ) -> Result<bool, ReconcileError> {
         // The archive has the binary log, and not InnoDB's redo log.
         Ok(false)
     }
 
     async fn page_format(
         &self,
-        _member: &Member,
-        _assignment: &Assignment,
-    ) -> Result<Option<&'static dyn PageFormat>, StepError> {
+        _member: &LocalMember,
+        _assignment: &MemberAssignment,
+    ) -> Result<Option<&'static dyn PageFormat>, ReconcileError> {
         Ok(Some(&InnodbPages))
     }
 
     async fn lost_pages(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         only: Option<&[PathBuf]>,
         _bytes_per_s: u64,
-    ) -> Result<Vec<BadPage>, StepError> {
+    ) -> Result<Vec<BadPage>, ReconcileError> {
         if let Err(error) = member.restore_log(assignment).await {
             tracing::warn!(instance = %assignment.id(), %error, "a deleted binary log was not restored");
         }
@@ -164,23 +171,27 @@ impl InstanceEngine for Mysql {
         Ok(lost)
     }
 
-    async fn prepare_scrub(&self, _: &Member, _: &Assignment) -> Result<(), StepError> {
+    async fn prepare_scrub(
+        &self,
+        _: &LocalMember,
+        _: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         Ok(())
     }
 
     async fn log_end(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        _scan: Option<LogScan>,
-    ) -> Result<Option<LogEnd>, StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        _scan: Option<LogScanResult>,
+    ) -> Result<Option<LogEnd>, ReconcileError> {
         let Some(primary) = &assignment.instance().topology.primary else {
             return Ok(None);
         };
         let epoch = assignment.instance().topology.epoch;
         let id_at = |epoch| member.mysql_server_id_at(epoch, primary);
         // MySQL numbers transactions by their server, and a promoted standby keeps its id until it restarts.
-        let earlier = (assignment.instance().program() == Program::Mysql)
+        let earlier = (assignment.instance().program() == EngineProgram::Mysql)
             .then(|| id_at(Epoch(epoch.0.saturating_sub(1))));
         let (ids, data) = (
             earlier.into_iter().chain([id_at(epoch)]),
@@ -193,14 +204,14 @@ impl InstanceEngine for Mysql {
 
     async fn ends_before(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        _scan: Option<LogScan>,
-        archived: &LogPlace,
-    ) -> Result<bool, StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        _scan: Option<LogScanResult>,
+        archived: &ArchivedLogPosition,
+    ) -> Result<bool, ReconcileError> {
         let own = assignment.instance().copy_name(&member.host.config.node);
         match archived {
-            LogPlace::Mariadb(place) if own.as_ref() == Some(&place.copy) => {
+            ArchivedLogPosition::Mariadb(place) if own.as_ref() == Some(&place.copy) => {
                 Ok(log_ends_before(&member.mysql_paths()?.data(), place)?)
             }
             _ => Ok(false),
@@ -209,39 +220,39 @@ impl InstanceEngine for Mysql {
 
     async fn launch(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        start: &Start,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        start: &EngineStartOptions,
         without: &BTreeSet<String>,
-    ) -> Result<Engine, StepError> {
+    ) -> Result<RunningEngine, ReconcileError> {
         member.launch_mysql(assignment, start, without).await
     }
 
     async fn copy(
         &self,
-        member: &mut Member,
-        assignment: &Assignment,
-        from: &UpstreamFacts,
-    ) -> Result<Progress, StepError> {
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        from: &UpstreamPrimary,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         member.seed(assignment, from).await
     }
 
     async fn realign(
         &self,
-        member: &mut Member,
-        assignment: &Assignment,
-        _facts: &MemberFacts,
-        to: &UpstreamFacts,
-    ) -> Result<(), StepError> {
-        member.return_to(assignment, to).await
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        _facts: &MemberStepInputs,
+        to: &UpstreamPrimary,
+    ) -> Result<(), ReconcileError> {
+        member.rejoin_as_replica(assignment, to).await
     }
 
     async fn watch_unstarted(
         &self,
-        member: &mut Member,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-    ) -> Result<Progress, StepError> {
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         member
             .watch_mysql_stream(assignment, facts, false, true)
             .await
@@ -249,10 +260,10 @@ impl InstanceEngine for Mysql {
 
     async fn prepare_copy(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         place: &MemberPaths,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         Ok(member
             .aside_mysql(assignment, place)?
             .0
@@ -262,15 +273,15 @@ impl InstanceEngine for Mysql {
 
     async fn replay(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         place: &MemberPaths,
-        log: &RestoreLog,
-        sums: Option<&mut Checksums>,
-    ) -> Result<(), StepError> {
+        log: &LogToReplay,
+        sums: Option<&mut TableChecksums>,
+    ) -> Result<(), ReconcileError> {
         let folder = place.root().join("binlog");
         let legs = member
-            .lay_log(assignment, place, log, Layout::Binlog(&folder))
+            .download_log(assignment, place, log, RestoreLogFolder::Binlog(&folder))
             .await?
             .legs;
         let (server, mut config) = member.aside_mysql(assignment, place)?;
@@ -290,21 +301,21 @@ impl InstanceEngine for Mysql {
 
     async fn drop_unapplied(
         &self,
-        _member: &Member,
-        _assignment: &Assignment,
+        _member: &LocalMember,
+        _assignment: &MemberAssignment,
         _place: &MemberPaths,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         // A restored server never applies a relay log.
         Ok(())
     }
 
     async fn scan_through(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         place: &MemberPaths,
-        sums: &Checksums,
-    ) -> Result<Comparison, StepError> {
+        sums: &TableChecksums,
+    ) -> Result<ChecksumComparison, ReconcileError> {
         member.prepare_place(place)?;
         let (server, config) = member.aside_mysql(assignment, place)?;
         let running = server.start(config, &admin_password()).await?;
@@ -319,48 +330,48 @@ impl InstanceEngine for Mysql {
 impl InstanceServer for RunningMysql {
     async fn make_accounts(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         member.make_mysql_accounts(assignment, self).await
     }
 
     async fn leave_source(&self) -> Result<(), EngineError> {
-        stand_alone(self).await?;
+        reset_replication(self).await?;
         forget_delay(self).await?;
-        self.lead().await
+        self.make_writable().await
     }
 
     async fn renew_roles(
         &self,
-        _member: &Member,
-        _assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        _member: &LocalMember,
+        _assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         Ok(())
     }
 
     async fn admit_followers(
         &self,
-        _member: &Member,
-        _assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        _member: &LocalMember,
+        _assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         Ok(())
     }
 
-    async fn lead_round(
+    async fn reconcile_primary(
         self: Arc<Self>,
-        member: &mut Member,
-        assignment: &Assignment,
-    ) -> Result<Progress, StepError> {
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         member.keep_mysql(assignment, &self).await
     }
 
     async fn follow_round(
         self: Arc<Self>,
-        member: &mut Member,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-    ) -> Result<Progress, StepError> {
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         member
             .supervise_mysql_follower(assignment, facts, &self)
             .await
@@ -368,43 +379,43 @@ impl InstanceServer for RunningMysql {
 
     async fn take_over(
         &self,
-        member: &mut Member,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-    ) -> Result<(), StepError> {
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+    ) -> Result<(), ReconcileError> {
         member.promote_mysql(assignment, facts, self).await
     }
 
     fn streams_snapshot(
         &self,
-        member: &Member,
+        member: &LocalMember,
         snapshot: &Snapshot,
     ) -> Result<bool, SnapshotError> {
         Ok(snapshot.failures == 0
-            && member.all_nodes(|host| host.prepares_snapshots)?
+            && member.all_nodes_read_format(|host| host.prepares_snapshots)?
             && self.streams_copy()?)
     }
 
     async fn snapshot_source(
         self: Arc<Self>,
-        member: &Member,
-        assignment: &Assignment,
-        wanted: Wanted<'_>,
-    ) -> Result<Box<dyn Source>, SnapshotError> {
-        Ok(Box::new(MysqlSource::new(
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        wanted: SnapshotOptions<'_>,
+    ) -> Result<Box<dyn SnapshotDataSource>, SnapshotError> {
+        Ok(Box::new(MysqlSnapshotSource::new(
             member, assignment, self, &wanted,
         )?))
     }
 
     fn upgrade_tool(
         self: Arc<Self>,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         wanted: &MajorUpgrade,
         place: &MemberPaths,
-    ) -> Result<Arc<dyn UpgradeTool>, StepError> {
+    ) -> Result<Arc<dyn UpgradeTool>, ReconcileError> {
         Ok(Arc::new(MysqlUpgradeTool {
-            tool: member.later_mysql(assignment.instance(), wanted, place)?,
+            tool: member.upgrade_target_mysql(assignment.instance(), wanted, place)?,
             server: self,
         }))
     }

@@ -4,38 +4,40 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_control::Progress;
+use quorate_control::ReconcileOutcome;
 use quorate_engines::{EngineError, MemberMarker, MemberRole, StopMode};
 use quorate_mysql::{
-    FollowState, FollowerError, LOG_HOLE, RunningMysql, Source, UNREPEATABLE, apply_received,
-    apply_rest, differs_from_source, follow, follow_state, forget_delay,
+    FollowerError, FollowerStatus, LOG_HOLE, RunningMysql, SourceSettings, UNREPEATABLE,
+    apply_received, apply_rest, differs_from_source, follow, follow_state, forget_delay,
     has_damaged_replication_files, keep_applying, keep_last_log, keep_logs, keep_own_accounts,
-    resume_receiving, set_source, stand_alone, undo_unanswered,
+    reset_replication, resume_receiving, set_source, undo_unanswered,
 };
-use quorate_rds::decide::member::{MemberFacts, UpstreamFacts};
-use quorate_rds::decide::stream::STREAM_TIMEOUT;
-use quorate_rds::model::{EngineState, EventCategory, MemberReport, MemberState, Order, Takeover};
-use quorate_rds::offerings::Program;
+use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
+use quorate_rds::decide::replication_stream::STREAM_TIMEOUT;
+use quorate_rds::model::{
+    EngineState, EventCategory, InstanceOperation, MemberReport, MemberState, TakeoverReadiness,
+};
+use quorate_rds::offerings::EngineProgram;
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
+use crate::assignment::MemberAssignment;
 use crate::log_check::read_log;
-use crate::member::Member;
-use crate::sync::SyncWatch;
+use crate::member_state::LocalMember;
+use crate::reconcile_loop::ReconcileError;
+use crate::sync_replication::SyncStandbyTracker;
 
 /// MariaDB's error code for a binlog position that the source does not have, or has purged.
 const NOT_THERE: u32 = 1236;
 /// How long a promotion waits for the follower to apply the binlog events that it has received.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(600);
 
-impl Member {
+impl LocalMember {
     /// Rejoins a former primary as a replica of the current one. Its unacknowledged transactions are rolled back at startup. If
     /// it has diverged beyond that, the primary refuses it (see `watch_mysql_stream`).
-    pub(super) async fn return_to(
+    pub(super) async fn rejoin_as_replica(
         &mut self,
-        assignment: &Assignment,
-        to: &UpstreamFacts,
-    ) -> Result<(), StepError> {
+        assignment: &MemberAssignment,
+        to: &UpstreamPrimary,
+    ) -> Result<(), ReconcileError> {
         self.end_engine(StopMode::Fast).await;
         let paths = self.mysql_paths()?;
         let undone = self.replaced(format!(
@@ -43,14 +45,14 @@ impl Member {
             to.lineage.epoch
         ));
         read_log(move || keep_last_log(&paths, &undone)).await?;
-        if assignment.instance().program() == Program::Mysql
+        if assignment.instance().program() == EngineProgram::Mysql
             && let Err(error) = undo_unanswered(&self.mysql_paths()?, to.address).await
         {
             // If the former primary does have transactions to roll back, its data is rebuilt later.
             tracing::warn!(instance = %assignment.id(), %error, "unacknowledged transactions could not be discarded: the server starts with its whole log");
         }
         match self.start_follower(assignment, Some(to.clone())).await {
-            Err(StepError::Engine(error @ EngineError::ExitedEarly { .. })) => {
+            Err(ReconcileError::Engine(error @ EngineError::ExitedEarly { .. })) => {
                 // Rebuild the former primary's data, because only row changes can be rolled back. That is safe: the current primary
                 // has every acknowledged commit.
                 tracing::warn!(instance = %assignment.id(), %error, "a copy cannot be resynchronized: it is rebuilt");
@@ -66,25 +68,27 @@ impl Member {
     /// One supervision pass of a MySQL standby or replica: reconciles its source and parameters, and reports its lag.
     pub(super) async fn supervise_mysql_follower(
         &mut self,
-        assignment: &Assignment,
-        facts: &MemberFacts,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
         server: &Arc<RunningMysql>,
-    ) -> Result<Progress, StepError> {
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         self.note_address(assignment, server.config().await.listen)
             .await?;
         let is_replica = facts.is_replica;
         if is_replica && self.keep_replica_duties(assignment, server).await? {
-            return Ok(Progress::Steady);
+            return Ok(ReconcileOutcome::Steady);
         }
         let state = keep_applying(server).await?;
         let is_paused = is_replica && self.keep_pause(assignment, server, state).await?;
         self.watch_data(assignment).await;
         self.storage_full = self.follower_lacks_space(facts);
         // Check for divergence after reading the state, so that a caught-up standby is never reported as ready unchecked.
-        let renewal = self.reason_to_renew(assignment, server, is_replica).await?;
+        let renewal = self
+            .reason_to_rebuild(assignment, server, is_replica)
+            .await?;
         let failure = renewal
             .map(str::to_owned)
-            .or(trouble(state).filter(|_| is_hopeless(state)));
+            .or(trouble(state).filter(|_| cannot_resume_stream(state)));
         let is_kept = is_replica
             && self
                 .keeps_own_data(assignment, server, failure.as_deref())
@@ -123,24 +127,28 @@ impl Member {
             .keep_source(assignment, facts, server, is_paused)
             .await?
         {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
-        if !is_replica && self.heed_stopped_applier(assignment, server, state).await? {
-            return Ok(Progress::Done);
+        if !is_replica
+            && self
+                .handle_stopped_applier(assignment, server, state)
+                .await?
+        {
+            return Ok(ReconcileOutcome::Done);
         }
         self.set_state(assignment, MemberState::Running, None)
             .await?;
         if !is_replica {
-            self.give_mysql_parameters(assignment, server).await?;
+            self.apply_mysql_parameters(assignment, server).await?;
         } else if self.maintain_replica(assignment, server).await? {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         keep_own_accounts(server, None).await?;
         // Retain the standby's unarchived binlogs: after a failover, archiving continues from them.
         keep_logs(server, self.log_needed_from(assignment)?).await?;
         if is_paused || is_kept {
             self.stream.started();
-            return Ok(Progress::Steady);
+            return Ok(ReconcileOutcome::Steady);
         }
         if let Some(upstream) = facts.upstream.as_ref().filter(|_| differs) {
             return self.seed(assignment, upstream).await;
@@ -151,9 +159,9 @@ impl Member {
     /// Gives a read replica what only those have, and backs it up. Returns true while its engine may be paused for a snapshot.
     async fn keep_replica_duties(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningMysql,
-    ) -> Result<bool, StepError> {
+    ) -> Result<bool, ReconcileError> {
         server.allow_pausing().await?;
         if assignment.instance().may_be_delayed() {
             server
@@ -161,18 +169,18 @@ impl Member {
                 .await?;
         }
         self.keep_archiving(assignment)?;
-        self.keep_summing(assignment)?;
+        self.reconcile_checksums(assignment)?;
         self.keep_snapshots(assignment).await?;
         Ok(self.taking.is_some())
     }
 
     /// Keeps commits from relying on a standby whose applier has stopped. Returns true if that has given the copy up.
-    async fn heed_stopped_applier(
+    async fn handle_stopped_applier(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningMysql,
-        state: Option<FollowState>,
-    ) -> Result<bool, StepError> {
+        state: Option<FollowerStatus>,
+    ) -> Result<bool, ReconcileError> {
         let Some(error @ FollowerError::Applying(code)) = state.and_then(|state| state.trouble)
         else {
             return Ok(false);
@@ -196,9 +204,9 @@ impl Member {
     /// Reconciles a read replica's version and settings with its record. Returns true if that ends this supervision pass.
     async fn maintain_replica(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &Arc<RunningMysql>,
-    ) -> Result<bool, StepError> {
+    ) -> Result<bool, ReconcileError> {
         if self.open_replica(assignment).await?
             || self.keep_version(assignment).await?
             || self.keep_upgrade(assignment, server.clone()).await?
@@ -211,12 +219,12 @@ impl Member {
     }
 
     /// The reason to rebuild a follower, if its data has diverged from its source's.
-    async fn reason_to_renew(
+    async fn reason_to_rebuild(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningMysql,
         is_replica: bool,
-    ) -> Result<Option<&'static str>, StepError> {
+    ) -> Result<Option<&'static str>, ReconcileError> {
         if differs_from_source(server).await? {
             return Ok(Some(UNREPEATABLE));
         }
@@ -230,14 +238,14 @@ impl Member {
     /// Reconnects a follower that has no replication stream, or rebuilds it if reconnecting cannot help.
     async fn keep_receiving(
         &mut self,
-        assignment: &Assignment,
-        facts: &MemberFacts,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
         server: &RunningMysql,
-        state: Option<FollowState>,
-    ) -> Result<Progress, StepError> {
+        state: Option<FollowerStatus>,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         let streaming = state.is_some_and(|state| state.streaming);
         let trouble = state.and_then(|state| state.trouble);
-        let is_hopeless = is_hopeless(state);
+        let is_hopeless = cannot_resume_stream(state);
         let has_upstream = facts.upstream.is_some();
         if !is_hopeless
             && !streaming
@@ -262,15 +270,15 @@ impl Member {
     /// Estimates how soon a standby could take over, and notifies users when that becomes slow.
     async fn watch_takeover(
         &mut self,
-        assignment: &Assignment,
-        state: Option<FollowState>,
-    ) -> Result<Takeover, StepError> {
+        assignment: &MemberAssignment,
+        state: Option<FollowerStatus>,
+    ) -> Result<TakeoverReadiness, ReconcileError> {
         let Some(state) = state else {
-            return Ok(Takeover::default());
+            return Ok(TakeoverReadiness::default());
         };
         let is_ordered = matches!(
             assignment.instance().order,
-            Some(Order::RebootWithFailover | Order::HandOver)
+            Some(InstanceOperation::RebootWithFailover | InstanceOperation::HandOver)
         );
         let behind_s = state.seconds.filter(|_| !state.caught_up);
         let takeover = self.backlog.poll(behind_s, is_ordered, Instant::now());
@@ -287,11 +295,11 @@ impl Member {
     /// Points the server at its source's current address, with its current delay. Returns true while that change is in progress.
     async fn keep_source(
         &mut self,
-        assignment: &Assignment,
-        facts: &MemberFacts,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
         server: &RunningMysql,
         is_paused: bool,
-    ) -> Result<bool, StepError> {
+    ) -> Result<bool, ReconcileError> {
         let Some(upstream) = &facts.upstream else {
             return Ok(false);
         };
@@ -304,8 +312,8 @@ impl Member {
                 .filter(|_| node == own)
         });
         let mut source = match copy {
-            Some(copy) => Source::of_standby(upstream.address, &copy),
-            None => Source::new(upstream.address),
+            Some(copy) => SourceSettings::of_standby(upstream.address, &copy),
+            None => SourceSettings::new(upstream.address),
         };
         source.delay_s = self.keep_delay(assignment, server).await?;
         if assignment.instance().may_be_delayed() {
@@ -356,17 +364,17 @@ impl Member {
     /// Rebuilds a follower that cannot replicate from its current position. Its data stays until a new copy has arrived.
     pub(super) async fn watch_mysql_stream(
         &mut self,
-        assignment: &Assignment,
-        facts: &MemberFacts,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
         streaming: bool,
         is_hopeless: bool,
-    ) -> Result<Progress, StepError> {
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         let upstream = facts.upstream.as_ref();
         let (streams, silent_for) = self
             .stream
             .poll(streaming, upstream.is_some(), Instant::now());
         let Some(upstream) = upstream.filter(|_| !streams) else {
-            return Ok(Progress::Steady);
+            return Ok(ReconcileOutcome::Steady);
         };
         if is_hopeless
             && silent_for >= STREAM_TIMEOUT
@@ -377,16 +385,16 @@ impl Member {
         {
             return self.seed(assignment, upstream).await;
         }
-        Ok(Progress::Waiting)
+        Ok(ReconcileOutcome::Waiting)
     }
 
     /// Promotes a MySQL or MariaDB follower to primary, after it has applied all events that it received.
     pub(super) async fn promote_mysql(
         &mut self,
-        assignment: &Assignment,
-        facts: &MemberFacts,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
         server: &RunningMysql,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         // The last transactions of the source may have locked the administrator out.
         keep_own_accounts(server, None).await?;
         let was_standby =
@@ -418,21 +426,21 @@ impl Member {
             {
                 return self.give_up_copy(assignment, false, why).await;
             }
-            return Err(StepError::Host(why.to_owned()));
+            return Err(ReconcileError::Host(why.to_owned()));
         }
         let mirror = self.complete_mirror(assignment, server).await;
-        stand_alone(server).await?;
+        reset_replication(server).await?;
         if let Some(mirror) = mirror {
             return self.take_mirror_over(assignment, server, mirror).await;
         }
-        server.lead().await?;
-        self.know_data(assignment).await;
+        server.make_writable().await?;
+        self.await_first_measurement(assignment).await;
         self.keep_mysql_writes(assignment, server).await?;
         if let Some(engine) = self.engine.as_mut() {
             engine.leads = true;
             engine.follows = None;
         }
-        self.sync = SyncWatch::default();
+        self.sync = SyncStandbyTracker::default();
         // The SQL accounts were replicated from the source, so none need creating.
         self.bootstrapped = true;
         Ok(self.mark(assignment, &facts.own, MemberRole::Primary)?)
@@ -440,27 +448,27 @@ impl Member {
 }
 
 /// Whether the follower has received events that it cannot apply.
-fn cannot_apply(state: Option<FollowState>) -> bool {
+fn cannot_apply(state: Option<FollowerStatus>) -> bool {
     let trouble = state.and_then(|state| state.trouble);
     matches!(trouble, Some(FollowerError::Applying(_)))
 }
 
 /// Whether connecting again cannot help the follower.
-fn is_hopeless(state: Option<FollowState>) -> bool {
+fn cannot_resume_stream(state: Option<FollowerStatus>) -> bool {
     matches!(
         state.and_then(|state| state.trouble),
         Some(FollowerError::Applying(_) | FollowerError::Receiving(NOT_THERE))
     )
 }
 
-fn lag_ms(state: FollowState) -> Option<u64> {
+fn lag_ms(state: FollowerStatus) -> Option<u64> {
     if state.streaming && state.caught_up {
         return Some(0);
     }
     state.seconds.map(|seconds| seconds * 1_000)
 }
 
-fn trouble(state: Option<FollowState>) -> Option<String> {
+fn trouble(state: Option<FollowerStatus>) -> Option<String> {
     let trouble = state?.trouble?;
     Some(format!("it does not follow its source: error {trouble:?}"))
 }

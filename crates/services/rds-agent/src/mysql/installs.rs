@@ -3,22 +3,22 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use quorate_mysql::{MysqlHost, MysqlInstall, RunningMysql};
-use quorate_rds::offerings::Program;
+use quorate_mysql::{MysqlEnvironment, MysqlInstall, RunningMysql};
+use quorate_rds::offerings::EngineProgram;
 
-use crate::driver::StepError;
-use crate::host::AgentHost;
-use crate::versions::{choose, polled_at};
+use crate::dependencies::AgentHost;
+use crate::reconcile_loop::ReconcileError;
+use crate::version_selection::{choose, polled_at};
 
 impl AgentHost {
     /// Finds the MySQL or MariaDB installation that can run data of `engine_version`. The result includes its OS user and
     /// supervisor program (guard).
-    pub fn mysql(&self, engine_version: &str) -> Result<MysqlHost, StepError> {
+    pub fn mysql(&self, engine_version: &str) -> Result<MysqlEnvironment, ReconcileError> {
         let installs = self.installs();
-        let program = Program::of_version(engine_version);
+        let program = EngineProgram::of_version(engine_version);
         let own = installs.mysql.iter();
         let own: Vec<&MysqlInstall> = own
-            .filter(|i| Program::from(i.flavour) == program)
+            .filter(|i| EngineProgram::from(i.flavour) == program)
             .collect();
         let install = *choose(program, engine_version, &own, |install| {
             install.version.to_string()
@@ -26,8 +26,8 @@ impl AgentHost {
         Ok(self.mysql_host(install))
     }
 
-    pub(crate) fn mysql_host(&self, install: &MysqlInstall) -> MysqlHost {
-        MysqlHost {
+    pub(crate) fn mysql_host(&self, install: &MysqlInstall) -> MysqlEnvironment {
+        MysqlEnvironment {
             modules: install.modules(&self.config.folder.with_file_name("modules")),
             install: install.clone(),
             account: self.account.clone(),
@@ -37,15 +37,18 @@ impl AgentHost {
 
     /// The MySQL or MariaDB installation for this version, with its version read again from the binary, which may have been
     /// replaced.
-    pub async fn mysql_now(&self, engine_version: &str) -> Result<MysqlHost, StepError> {
+    pub async fn mysql_now(
+        &self,
+        engine_version: &str,
+    ) -> Result<MysqlEnvironment, ReconcileError> {
         let host = self.mysql(engine_version)?;
         let old = host.install.clone();
         let present = [polled_at(move || MysqlInstall::poll_again(&old)).await?];
-        let program = Program::of_version(engine_version);
+        let program = EngineProgram::of_version(engine_version);
         let install = choose(program, engine_version, &present, |install| {
             install.version.to_string()
         })?;
-        Ok(MysqlHost {
+        Ok(MysqlEnvironment {
             install: install.clone(),
             ..host
         })

@@ -5,47 +5,50 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_base::NodeId;
-use quorate_control::Progress;
+use quorate_control::ReconcileOutcome;
 use quorate_engines::EngineError;
 use quorate_mysql::{
-    Bootstrap, MysqlConfig, MysqlHost, MysqlPaths, MysqlRole, MysqlServer, Pair, PasswordHash,
-    REPLICATION_USER, RunningMysql, admin_password, bootstrap, install_in_place,
-    keep_external_source, keep_logs, keep_own_accounts, logged_caveats, note_disabled_events,
-    purge_logs_beyond, server_id, set_audit,
+    BootstrapSettings, MysqlConfig, MysqlEnvironment, MysqlPaths, MysqlRole, MysqlServer,
+    PasswordHash, REPLICATION_USER, RunningMysql, SemiSyncRole, admin_password, bootstrap,
+    install_in_place, keep_external_source, keep_logs, keep_own_accounts, logged_caveats,
+    note_disabled_events, purge_logs_beyond, server_id, set_audit,
 };
-use quorate_rds::decide::member::CopyFacts;
-use quorate_rds::model::{EventCategory, Role};
-use quorate_rds::offerings::{AuditSetting, Program, audit_settings};
-use quorate_region::EngineIssuer;
+use quorate_rds::decide::member::ObservedDataState;
+use quorate_rds::model::{EventCategory, TopologyRole};
+use quorate_rds::offerings::{AuditSetting, EngineProgram, audit_settings};
+use quorate_region::EngineCertificateIssuer;
 
 use crate::archiver::is_archived;
-use crate::assignment::Assignment;
-use crate::driver::StepError;
-use crate::fence::deadline;
-use crate::member::{Engine, Member};
-use crate::starts::{START_TIMEOUT, Start, limits};
-use crate::versions::TakenVersion;
+use crate::assignment::MemberAssignment;
+use crate::engine_start::{EngineStartOptions, START_TIMEOUT, limits};
+use crate::lease_fencing::deadline;
+use crate::member_state::{LocalMember, RunningEngine};
+use crate::reconcile_loop::ReconcileError;
+use crate::version_selection::RunningVersion;
 
 /// The interval between checks of the binlogs' size against the instance's free storage.
 const CHECK_LOGS_EVERY: Duration = Duration::from_secs(2);
 
-fn first_accounts(assignment: &Assignment) -> Result<Bootstrap, EngineError> {
+fn first_accounts(assignment: &MemberAssignment) -> Result<BootstrapSettings, EngineError> {
     let settings = &assignment.instance().settings;
-    Ok(Bootstrap {
+    Ok(BootstrapSettings {
         master_user: settings.master_username.clone(),
         master_hash: PasswordHash::parse(settings.master_verifier.expose())?,
-        follower_subject: EngineIssuer::client_subject(REPLICATION_USER),
+        follower_subject: EngineCertificateIssuer::client_subject(REPLICATION_USER),
         database: settings.db_name.clone(),
     })
 }
 
-impl Member {
+impl LocalMember {
     pub(super) fn mysql_paths(&self) -> Result<MysqlPaths, EngineError> {
         MysqlPaths::new(self.paths.root(), &self.host.account)
     }
 
     /// Initializes an empty MySQL or MariaDB data folder.
-    pub(super) async fn make_mysql_files(&self, assignment: &Assignment) -> Result<(), StepError> {
+    pub(super) async fn make_mysql_files(
+        &self,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         let paths = self.mysql_paths()?;
         self.host.account.make_private_dir(&paths.data())?;
         let host = self
@@ -58,13 +61,13 @@ impl Member {
 
     pub(super) async fn launch_mysql(
         &self,
-        assignment: &Assignment,
-        start: &Start,
+        assignment: &MemberAssignment,
+        start: &EngineStartOptions,
         without: &BTreeSet<String>,
-    ) -> Result<Engine, StepError> {
+    ) -> Result<RunningEngine, ReconcileError> {
         let recorded = &assignment.instance().settings.engine_version;
-        let host: MysqlHost = self.host.mysql_now(recorded).await?;
-        let version = TakenVersion::new(recorded, &host.install.version.to_string());
+        let host: MysqlEnvironment = self.host.mysql_now(recorded).await?;
+        let version = RunningVersion::new(recorded, &host.install.version.to_string());
         let follows = start.upstream.as_ref();
         let config = MysqlConfig {
             listen: start.listen,
@@ -74,7 +77,7 @@ impl Member {
                 doublewrite: true,
                 in_order: false,
                 replicates: follows.is_some(),
-                pair: self.pair(assignment, start)?,
+                pair: self.semi_sync_role(assignment, start)?,
             },
             // Start read-only if the storage is full. The first supervision pass sets read-only mode again, with the accounts that
             // may still write.
@@ -92,7 +95,7 @@ impl Member {
         let digest = assignment.wanted()?.digest();
         let leads = follows.is_none();
         let class = &assignment.instance().settings.class;
-        let engine = Engine::new(
+        let engine = RunningEngine::new(
             server.clone(),
             leads,
             digest,
@@ -116,25 +119,29 @@ impl Member {
     }
 
     /// This MySQL server's role in semi-synchronous replication.
-    fn pair(&self, assignment: &Assignment, start: &Start) -> Result<Pair, EngineError> {
+    fn semi_sync_role(
+        &self,
+        assignment: &MemberAssignment,
+        start: &EngineStartOptions,
+    ) -> Result<SemiSyncRole, EngineError> {
         let instance = assignment.instance();
         let topology = &instance.topology;
         Ok(match topology.role_of(&self.host.config.node) {
-            Some(Role::Standby) => match self.copy(instance)? {
-                CopyFacts::Led(_) => Pair::Returns,
-                _ => Pair::Answers,
+            Some(TopologyRole::Standby) => match self.copy(instance)? {
+                ObservedDataState::Led(_) => SemiSyncRole::Returns,
+                _ => SemiSyncRole::Answers,
             },
             // A standby that restarts during its promotion keeps the semi-sync replica role: it has yet to apply the events that it
             // acknowledged.
-            _ if start.upstream.is_some() && instance.source.is_none() => Pair::Answers,
-            _ if start.waits_for.is_some() => Pair::Waits,
-            _ => Pair::Apart,
+            _ if start.upstream.is_some() && instance.source.is_none() => SemiSyncRole::Answers,
+            _ if start.waits_for.is_some() => SemiSyncRole::Waits,
+            _ => SemiSyncRole::Apart,
         })
     }
 
     /// The server id, which differs in each epoch. Otherwise a replaced primary would skip events that it once wrote itself and
     /// has rolled back.
-    pub(super) fn mysql_server_id(&self, assignment: &Assignment, node: &NodeId) -> u32 {
+    pub(super) fn mysql_server_id(&self, assignment: &MemberAssignment, node: &NodeId) -> u32 {
         self.mysql_server_id_at(assignment.instance().topology.epoch, node)
     }
 
@@ -145,28 +152,28 @@ impl Member {
     /// Creates the SQL accounts and the first database of a new instance. It is idempotent.
     pub(super) async fn make_mysql_accounts(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningMysql,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         Ok(bootstrap(server, &first_accounts(assignment)?).await?)
     }
 
     /// The MySQL-specific part of a primary's supervision pass, such as applying the requested parameters and credentials.
     pub(super) async fn keep_mysql(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &Arc<RunningMysql>,
-    ) -> Result<Progress, StepError> {
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         self.watch_data(assignment).await;
         self.storage_full = self.data.is_disk_full;
         self.keep_archiving(assignment)?;
-        self.keep_summing(assignment)?;
-        self.report_leading(assignment);
+        self.reconcile_checksums(assignment)?;
+        self.report_as_primary(assignment);
         if self.keep_upgrade(assignment, server.clone()).await? {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         if self.keep_mysql_in_step(assignment, server).await? {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         if keep_own_accounts(server, Some(&first_accounts(assignment)?)).await? {
             let message = "The accounts that Quorate needs in the database were removed or changed, and have been restored";
@@ -177,10 +184,10 @@ impl Member {
         if self.keep_mysql_writes(assignment, server).await?
             || self.keep_mysql_parameters(assignment, server).await?
         {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         if self.keep_password(assignment, server.as_ref()).await? {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         self.keep_audit(assignment, server).await?;
         keep_logs(server, self.log_needed_from(assignment)?).await?;
@@ -199,15 +206,15 @@ impl Member {
             tracing::warn!(instance = %assignment.id(), %error, "binary logs were not fitted into the storage");
         }
         self.drop_mirror().await?;
-        Ok(Progress::Steady)
+        Ok(ReconcileOutcome::Steady)
     }
 
     /// Removes binary logs that nobody needs before their one-hour retention ends, if they exceed the free storage.
     async fn fit_binary_logs(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningMysql,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let rests = self
             .data
             .logs_checked_at
@@ -237,9 +244,9 @@ impl Member {
     /// Makes a MySQL or MariaDB primary read-only for clients, or writable again. Returns true if that changed.
     pub(crate) async fn keep_mysql_writes(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningMysql,
-    ) -> Result<bool, StepError> {
+    ) -> Result<bool, ReconcileError> {
         let reads_only = self.data.reads_only();
         let Some(engine) = self.engine.as_mut() else {
             return Ok(false);
@@ -264,9 +271,9 @@ impl Member {
     /// Tells users of statements that make replicas diverge, once for each kind while the server runs.
     async fn report_caveats(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningMysql,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         for caveat in logged_caveats(server).await? {
             if self
                 .engine
@@ -284,9 +291,9 @@ impl Member {
     /// Configures the server's audit log, as its option group says.
     pub(super) async fn keep_audit(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningMysql,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let Some(engine) = self.engine.as_mut() else {
             return Ok(());
         };
@@ -294,7 +301,7 @@ impl Member {
             return Ok(());
         }
         let settings = assignment.audit.as_ref().map(|set| {
-            let known = audit_settings(Program::Mariadb).iter();
+            let known = audit_settings(EngineProgram::Mariadb).iter();
             let value = |known: &AuditSetting| {
                 let set = set.get(known.name).map_or(known.default, String::as_str);
                 (known.name.to_lowercase(), set.to_owned())
@@ -309,20 +316,20 @@ impl Member {
     /// Applies the desired parameters to the server, if they changed. Returns whether the instance's record was updated to say so.
     pub(super) async fn keep_mysql_parameters(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningMysql,
-    ) -> Result<bool, StepError> {
-        let digest = self.give_mysql_parameters(assignment, server).await?;
+    ) -> Result<bool, ReconcileError> {
+        let digest = self.apply_mysql_parameters(assignment, server).await?;
         self.note_parameters(assignment, digest, server.settings_taken().await)
             .await
     }
 
     /// Applies the desired parameters to the server, if they changed. Returns their digest.
-    pub(super) async fn give_mysql_parameters(
+    pub(super) async fn apply_mysql_parameters(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningMysql,
-    ) -> Result<String, StepError> {
+    ) -> Result<String, ReconcileError> {
         let wanted = assignment.wanted()?;
         let digest = wanted.digest();
         if let Some(engine) = self.engine.as_mut().filter(|e| e.digest != digest) {

@@ -1,17 +1,17 @@
 //! MySQL or MariaDB as the engine of a DB instance.
 
-mod aside;
-mod delay;
+mod binlog_mirror;
+mod delayed_replica;
 mod engine;
 mod follower;
 mod installs;
 mod instance;
-mod log_mirror;
-mod own_data;
-mod seed;
+mod replica_local_data;
+mod replica_seed;
 mod snapshot;
 mod standby;
 mod table_versions;
+mod temporary_server;
 
-pub(super) use engine::Mysql;
-pub(super) use log_mirror::{Mirroring, route};
+pub(super) use binlog_mirror::{BinlogMirrorTasks, route};
+pub(super) use engine::MysqlEngine;

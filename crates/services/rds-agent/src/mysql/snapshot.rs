@@ -7,47 +7,49 @@ use async_trait::async_trait;
 use quorate_base::UnixMillis;
 use quorate_engines::{EngineError, truncate_gradually};
 use quorate_integrity::{InnodbPages, Scrubber};
-use quorate_mysql::{CopyPlace, Pausing, RunningMysql, admin_password};
+use quorate_mysql::{CopyDestination, CopyPauseMode, RunningMysql, admin_password};
 use quorate_rds::model::SnapshotObject;
-use quorate_rds::packs::Packing;
+use quorate_rds::snapshot_packs::SnapshotPacker;
 use tokio::task::spawn_blocking;
 
-use crate::assignment::Assignment;
-use crate::member::Member;
+use crate::assignment::MemberAssignment;
+use crate::member_state::LocalMember;
 use crate::snapshot::{SnapshotError, is_last_attempt, not_set_up};
-use crate::taking::{Attempt, Source, Taken, Wanted};
+use crate::snapshot_attempt::{
+    SnapshotAttempt, SnapshotDataSource, SnapshotOptions, UploadedSnapshot,
+};
 
-pub(super) struct MysqlSource {
+pub(super) struct MysqlSnapshotSource {
     server: Arc<RunningMysql>,
-    to: CopyPlace,
+    to: CopyDestination,
     /// The handle that pauses the server while a snapshot copies its data. None for a MariaDB whose tablespaces stream straight
     /// into the archive.
-    pausing: Option<Pausing>,
+    pausing: Option<CopyPauseMode>,
 }
 
-impl MysqlSource {
+impl MysqlSnapshotSource {
     pub(super) fn new(
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         server: Arc<RunningMysql>,
-        wanted: &Wanted<'_>,
-    ) -> Result<MysqlSource, SnapshotError> {
+        wanted: &SnapshotOptions<'_>,
+    ) -> Result<MysqlSnapshotSource, SnapshotError> {
         member.prepare_place(wanted.place)?;
         let (aside, config) = member
             .aside_mysql(assignment, wanted.place)
             .map_err(not_set_up)?;
-        let to = CopyPlace {
+        let to = CopyDestination {
             server: aside,
             config,
             admin_password: admin_password(),
             keeps_log: wanted.snapshot.replica.is_some(),
         };
         let pausing = if is_last_attempt(wanted.snapshot) {
-            Pausing::Always
+            CopyPauseMode::Always
         } else {
-            Pausing::IfNeeded
+            CopyPauseMode::IfNeeded
         };
-        Ok(MysqlSource {
+        Ok(MysqlSnapshotSource {
             server,
             to,
             pausing: (!wanted.streams).then_some(pausing),
@@ -56,9 +58,12 @@ impl MysqlSource {
 }
 
 #[async_trait]
-impl Source for MysqlSource {
-    async fn take(self: Box<Self>, attempt: &Attempt) -> Result<Taken, SnapshotError> {
-        let MysqlSource {
+impl SnapshotDataSource for MysqlSnapshotSource {
+    async fn take(
+        self: Box<Self>,
+        attempt: &SnapshotAttempt,
+    ) -> Result<UploadedSnapshot, SnapshotError> {
+        let MysqlSnapshotSource {
             server,
             to,
             pausing,
@@ -75,7 +80,7 @@ impl Source for MysqlSource {
         let data = attempt.place.data();
         let worn = spawn_blocking(move || truncate_gradually(&data)).await?;
         worn.map_err(EngineError::io("free the space of the copy"))?;
-        Ok(Taken { object, wait })
+        Ok(UploadedSnapshot { object, wait })
     }
 }
 
@@ -98,15 +103,15 @@ fn verify_pages(data: &Path) -> Result<(), EngineError> {
     })
 }
 
-impl Attempt {
+impl SnapshotAttempt {
     async fn store_stream(
         &self,
         server: &RunningMysql,
-        to: CopyPlace,
+        to: CopyDestination,
     ) -> Result<SnapshotObject, SnapshotError> {
         let (copying, stream) = server.stream_copy(to)?;
         let copied = async { Ok(copying.await.map(|()| UnixMillis::now())?) };
-        let fill = move |packer: &mut Packing| {
+        let fill = move |packer: &mut SnapshotPacker| {
             packer.mark_unprepared();
             let rest = stream.read(|path, content| packer.add_file(path, content))?;
             packer.add_tree(&rest)

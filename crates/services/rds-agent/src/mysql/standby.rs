@@ -1,24 +1,24 @@
 //! Monitors the standby of a MySQL or MariaDB primary.
 
 use quorate_mysql::{
-    REPLICATION_USER, RunningMysql, StandbyState, admit_standby, commit_once, listen_to_standby,
+    REPLICATION_USER, RunningMysql, SemiSyncStatus, admit_standby, commit_once, listen_to_standby,
     standby_state, standby_user,
 };
-use quorate_rds::model::Order;
-use quorate_region::EngineIssuer;
+use quorate_rds::model::InstanceOperation;
+use quorate_region::EngineCertificateIssuer;
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
-use crate::member::Member;
-use crate::sync::Seen;
+use crate::assignment::MemberAssignment;
+use crate::member_state::LocalMember;
+use crate::reconcile_loop::ReconcileError;
+use crate::sync_replication::StandbyObservation;
 
-impl Member {
+impl LocalMember {
     /// Polls the standby, and takes the next step of synchronous replication. Returns whether it took one.
     pub(crate) async fn keep_mysql_in_step(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningMysql,
-    ) -> Result<bool, StepError> {
+    ) -> Result<bool, ReconcileError> {
         let topology = &assignment.instance().topology;
         let copy = topology
             .standby()
@@ -29,11 +29,13 @@ impl Member {
             copy.filter(|_| self.sync.waits_for.is_none() && assignment.wants_standby())
             && !topology.in_sync
         {
-            let subject = EngineIssuer::client_subject(REPLICATION_USER);
+            let subject = EngineCertificateIssuer::client_subject(REPLICATION_USER);
             if admit_standby(server, &standby_user(&copy), &subject).await? {
                 return Ok(true);
             }
-            if state.connected && assignment.instance().order != Some(Order::RenewStandby) {
+            if state.connected
+                && assignment.instance().order != Some(InstanceOperation::RenewStandby)
+            {
                 listen_to_standby(server).await?;
             }
         }
@@ -41,15 +43,15 @@ impl Member {
             commit_once(server).await?;
             self.sync.alone = state.alone;
         }
-        let seen = Seen::by_mysql(state, self.sync.progress);
-        self.keep_in_step(assignment, seen).await
+        let seen = StandbyObservation::mysql_standby_status(state, self.sync.progress);
+        self.reconcile_sync_replication(assignment, seen).await
     }
 }
 
-impl Seen {
+impl StandbyObservation {
     /// The standby's state as the MySQL primary reports it. `answered` is the count of semi-sync acknowledgements at the last poll.
-    fn by_mysql(state: StandbyState, answered: Option<u64>) -> Seen {
-        Seen {
+    fn mysql_standby_status(state: SemiSyncStatus, answered: Option<u64>) -> StandbyObservation {
+        StandbyObservation {
             progress: state.connected.then_some(state.answers),
             has_all: state.connected && !state.awaited,
             is_near: state.connected && answered.is_some_and(|before| state.answers > before),

@@ -5,34 +5,34 @@ use std::time::Instant;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
-use quorate_engines::{EngineError, MemberPaths, blocking, durable, millis};
-use quorate_integrity::{BAD_PAGES_MAX, BadPage, InnodbVersions, PageFault, bad_system_tables};
+use quorate_engines::{EngineError, MemberPaths, blocking, durable_files, millis};
+use quorate_integrity::{BAD_PAGES_MAX, BadPage, InnodbTableLsns, PageFault, bad_system_tables};
 use quorate_mysql::{bad_log_indexes, deleted_log};
 use quorate_rds::model::EventCategory;
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
-use crate::member::Member;
+use crate::assignment::MemberAssignment;
+use crate::member_state::LocalMember;
+use crate::reconcile_loop::ReconcileError;
 
 const FORMAT: u32 = 1;
 
 #[derive(Serialize, Deserialize)]
-struct VersionsFile {
+struct TableVersionsFile {
     format: u32,
-    versions: InnodbVersions,
+    versions: InnodbTableLsns,
 }
 
 /// A record that is missing or damaged proves nothing. Blocks.
-fn read(paths: &MemberPaths) -> InnodbVersions {
+fn read(paths: &MemberPaths) -> InnodbTableLsns {
     let bytes = std::fs::read(paths.checkpoint_extent()).unwrap_or_default();
-    let stored = serde_json::from_slice::<VersionsFile>(&bytes).ok();
+    let stored = serde_json::from_slice::<TableVersionsFile>(&bytes).ok();
     stored
         .filter(|it| it.format == FORMAT)
         .map(|it| it.versions)
         .unwrap_or_default()
 }
 
-impl Member {
+impl LocalMember {
     /// The damage in the server's own tables and in the indexes of its logs.
     pub(super) async fn bad_system_files(&self) -> Result<Vec<BadPage>, EngineError> {
         let data = self.paths.data();
@@ -57,7 +57,10 @@ impl Member {
     }
 
     /// Has the running server's binary log put back if it was deleted, with an event.
-    pub(super) async fn restore_log(&self, assignment: &Assignment) -> Result<(), StepError> {
+    pub(super) async fn restore_log(
+        &self,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         let Some(server) = self.host.mysql_server(&self.resource_id) else {
             return Ok(());
         };
@@ -87,11 +90,16 @@ impl Member {
             let (began, known) = (Instant::now(), read(&paths));
             let versions = known.advanced(&paths.data())?;
             if versions != known {
-                let text = serde_json::to_vec(&VersionsFile {
+                let text = serde_json::to_vec(&TableVersionsFile {
                     format: FORMAT,
                     versions,
                 })?;
-                durable::write_atomically(&paths.checkpoint_extent(), &text, 0o600, &host.account)?;
+                durable_files::write_atomically(
+                    &paths.checkpoint_extent(),
+                    &text,
+                    0o600,
+                    &host.account,
+                )?;
             }
             Ok(Some(UnixMillis::now().0 + millis(began.elapsed() * 100)))
         };

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use quorate_engines::{EngineError, Request, blocking, durable};
-use quorate_integrity::{BadPage, Checkpoint, CheckpointExtent, ExtentCheck};
+use quorate_engines::{EngineError, MaintenanceRequest, blocking, durable_files};
+use quorate_integrity::{BadPage, Checkpoint, CheckpointExtent, ExtentCheckDepth};
 use quorate_postgres::{KnownRemovals, removed_by_wal};
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
+use crate::assignment::MemberAssignment;
 use crate::log_check::read_log;
-use crate::member::Member;
+use crate::member_state::LocalMember;
+use crate::reconcile_loop::ReconcileError;
 use crate::scrub::ROUTINE_BYTES_PER_S;
 
 const FORMAT: u32 = 1;
@@ -21,25 +21,25 @@ const FORMAT: u32 = 1;
 const UNLINK_WAIT: Duration = Duration::from_millis(200);
 
 #[derive(Serialize, Deserialize)]
-struct ExtentFile {
+struct CheckpointExtentFile {
     format: u32,
     extent: CheckpointExtent,
 }
 
-impl Member {
+impl LocalMember {
     /// A record that is missing or damaged proves nothing.
     async fn checkpoint_extent(&self) -> Option<CheckpointExtent> {
         let bytes = tokio::fs::read(self.paths.checkpoint_extent()).await.ok()?;
-        let stored: ExtentFile = serde_json::from_slice(&bytes).ok()?;
+        let stored: CheckpointExtentFile = serde_json::from_slice(&bytes).ok()?;
         (stored.format == FORMAT).then_some(stored.extent)
     }
 
     /// Records the extent at the last checkpoint, unless that is at `recorded`. Returns the checkpoint that is on record.
     pub(super) async fn record_extent(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         recorded: Option<u64>,
-    ) -> Result<Option<u64>, StepError> {
+    ) -> Result<Option<u64>, ReconcileError> {
         let mut settled = None;
         if let Ok(server) = self.host.postgres_server(&self.resource_id) {
             let (redo, has_settled) = server.last_checkpoint().await?;
@@ -63,12 +63,17 @@ impl Member {
             let (paths, host) = (self.paths.clone(), self.host.clone());
             let record = move || {
                 let extent = known.advanced(&paths.data(), checkpoint)?;
-                let text = serde_json::to_vec(&ExtentFile {
+                let text = serde_json::to_vec(&CheckpointExtentFile {
                     format: FORMAT,
                     extent,
                 })?;
-                durable::write_atomically(&paths.checkpoint_extent(), &text, 0o600, &host.account)?;
-                known.losses(&paths.data(), ExtentCheck::Lengths)
+                durable_files::write_atomically(
+                    &paths.checkpoint_extent(),
+                    &text,
+                    0o600,
+                    &host.account,
+                )?;
+                known.losses(&paths.data(), ExtentCheckDepth::Lengths)
             };
             let shrunk = blocking(record)
                 .await
@@ -83,16 +88,17 @@ impl Member {
     /// The WAL that would account for these files is gone. Unless the other copy has dropped or truncated them too, they are lost.
     async fn compare_shrunk(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         shrunk: Vec<BadPage>,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let files = Vec::from_iter(shrunk.into_iter().map(|bad| bad.file));
         if !self
             .compare_pages(assignment, Some(&files), ROUTINE_BYTES_PER_S)
             .await?
             .is_empty()
         {
-            self.paths.ask_for(Request::Scrub, &self.host.account)?;
+            self.paths
+                .ask_for(MaintenanceRequest::Scrub, &self.host.account)?;
         }
         Ok(())
     }
@@ -100,15 +106,15 @@ impl Member {
     /// The files that lack something which the last checkpoint had made durable.
     pub(super) async fn lost_since_checkpoint(
         &self,
-        assignment: &Assignment,
-        check: ExtentCheck,
-    ) -> Result<Vec<BadPage>, StepError> {
+        assignment: &MemberAssignment,
+        check: ExtentCheckDepth,
+    ) -> Result<Vec<BadPage>, ReconcileError> {
         let Some(extent) = self.checkpoint_extent().await else {
             return Ok(Vec::new());
         };
         let server = self.host.postgres_server(&self.resource_id).ok();
         // A file can have its length and still lack a page, so only checks of lengths build on each other.
-        let server = server.filter(|_| check == ExtentCheck::Lengths);
+        let server = server.filter(|_| check == ExtentCheckDepth::Lengths);
         let (mut known, mut replayed) = (KnownRemovals::default(), None);
         if let Some(server) = &server {
             known = server.removals.lock().await.clone();
@@ -145,10 +151,10 @@ impl Member {
     /// Those of the lost files that the WAL drops or truncates. None if a later checkpoint may have removed that WAL.
     async fn removed_among(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         known: &KnownRemovals,
         lost: &[BadPage],
-    ) -> Result<Option<BTreeSet<PathBuf>>, StepError> {
+    ) -> Result<Option<BTreeSet<PathBuf>>, ReconcileError> {
         let tools = self.tools(assignment)?;
         let control = tools.controldata().await?;
         if control.redo.0 != known.redo {

@@ -5,39 +5,39 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use quorate_backup::LogRun;
-use quorate_control::Progress;
-use quorate_engines::trial::TrialBench;
+use quorate_backup::LogFileSeries;
+use quorate_control::ReconcileOutcome;
+use quorate_engines::smoke_test::SmokeTestEnvironment;
 use quorate_engines::{
-    Checksums, Comparison, DataState, EngineAccount, EngineError, LogPlace, MemberPaths,
-    SettingInfo, UpgradeTool, WalPlace,
+    ArchivedLogPosition, ChecksumComparison, DataState, EngineAccount, EngineError, MemberPaths,
+    SettingInfo, TableChecksums, TimelineWalPosition, UpgradeTool,
 };
-use quorate_integrity::{BadPage, ExtentCheck, LogScan, PageFormat, PostgresPages};
+use quorate_integrity::{BadPage, ExtentCheckDepth, LogScanResult, PageFormat, PostgresPages};
 use quorate_postgres::{
     PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, check_data, describe_postgres,
     renew_roles, scan_wal, waits_from_start,
 };
-use quorate_rds::decide::member::{MemberFacts, UpstreamFacts};
-use quorate_rds::model::{LogOffset, MajorUpgrade, RestoreLog, Snapshot};
+use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
+use quorate_rds::model::{LogOffset, LogToReplay, MajorUpgrade, Snapshot};
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
+use crate::assignment::MemberAssignment;
+use crate::dependencies::AgentHost;
 use crate::engine::{InstanceEngine, InstanceServer};
-use crate::host::AgentHost;
-use crate::laid_log::Layout;
+use crate::engine_start::{EngineStartOptions, START_TIMEOUT};
 use crate::log_check::{LogEnd, read_log};
-use crate::member::{Engine, Member};
-use crate::postgres::leader::keep_slots;
-use crate::postgres::snapshot::PostgresSource;
+use crate::log_download::RestoreLogFolder;
+use crate::member_state::{LocalMember, RunningEngine};
+use crate::postgres::primary::keep_slots;
+use crate::postgres::snapshot::PostgresSnapshotSource;
+use crate::reconcile_loop::ReconcileError;
 use crate::snapshot::{SnapshotError, is_last_attempt};
-use crate::starts::{START_TIMEOUT, Start};
-use crate::taking::{Source, Wanted};
+use crate::snapshot_attempt::{SnapshotDataSource, SnapshotOptions};
 
-pub(crate) struct Postgres;
+pub(crate) struct PostgresEngine;
 
 #[async_trait]
-impl InstanceEngine for Postgres {
-    fn holds_data(&self, member: &Member) -> Result<bool, EngineError> {
+impl InstanceEngine for PostgresEngine {
+    fn holds_data(&self, member: &LocalMember) -> Result<bool, EngineError> {
         Ok(member.paths.data_state() == DataState::Whole)
     }
 
@@ -52,7 +52,7 @@ impl InstanceEngine for Postgres {
     async fn describe(
         &self,
         host: &AgentHost,
-        bench: &TrialBench,
+        bench: &SmokeTestEnvironment,
         version: &str,
     ) -> Result<Vec<SettingInfo>, String> {
         let found = host.postgres(version).map_err(|error| error.to_string())?;
@@ -61,15 +61,19 @@ impl InstanceEngine for Postgres {
             .map_err(|error| error.to_string())
     }
 
-    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+    async fn make_files(
+        &self,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         Ok(member.tools(assignment)?.initdb().await?)
     }
 
     async fn waits_from_start(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<bool, StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<bool, ReconcileError> {
         let host = member
             .host
             .postgres_now(&assignment.instance().settings.engine_version)
@@ -79,33 +83,33 @@ impl InstanceEngine for Postgres {
 
     async fn scan_log(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<Option<LogScan>, StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<Option<LogScanResult>, ReconcileError> {
         let control = member.tools(assignment)?.controldata().await?;
         let data = member.paths.data();
         read_log(move || scan_wal(&data, &control, control.redo)).await
     }
 
-    async fn lacks_received_log(&self, _member: &Member) -> Result<bool, StepError> {
+    async fn lacks_received_log(&self, _member: &LocalMember) -> Result<bool, ReconcileError> {
         Ok(false)
     }
 
     async fn record_checkpoint(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         recorded: Option<u64>,
-    ) -> Result<Option<u64>, StepError> {
+    ) -> Result<Option<u64>, ReconcileError> {
         member.record_extent(assignment, recorded).await
     }
 
     async fn lost_files(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        check: ExtentCheck,
-    ) -> Result<Vec<BadPage>, StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        check: ExtentCheckDepth,
+    ) -> Result<Vec<BadPage>, ReconcileError> {
         member.lost_since_checkpoint(assignment, check).await
     }
 
@@ -122,30 +126,30 @@ impl InstanceEngine for Postgres {
 
     async fn mend_log(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        archived: &[LogRun<LogOffset>],
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        archived: &[LogFileSeries<LogOffset>],
         from: u64,
-    ) -> Result<bool, StepError> {
+    ) -> Result<bool, ReconcileError> {
         member.mend_wal(assignment, archived, from).await
     }
 
     async fn page_format(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<Option<&'static dyn PageFormat>, StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<Option<&'static dyn PageFormat>, ReconcileError> {
         let control = member.tools(assignment)?.controldata().await?;
         Ok(control.has_checksums.then_some(&PostgresPages))
     }
 
     async fn lost_pages(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         only: Option<&[PathBuf]>,
         bytes_per_s: u64,
-    ) -> Result<Vec<BadPage>, StepError> {
+    ) -> Result<Vec<BadPage>, ReconcileError> {
         let (data, control) = (
             member.paths.data(),
             member.tools(assignment)?.controldata().await?,
@@ -155,7 +159,7 @@ impl InstanceEngine for Postgres {
         );
         if lost.is_empty() {
             lost = member
-                .lost_since_checkpoint(assignment, ExtentCheck::Pages)
+                .lost_since_checkpoint(assignment, ExtentCheckDepth::Pages)
                 .await?;
         }
         lost.retain(|bad| only.is_none_or(|only| only.contains(&bad.file)));
@@ -167,12 +171,12 @@ impl InstanceEngine for Postgres {
 
     async fn prepare_scrub(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         // A checkpoint would end the record that shows a lost file.
         if member
-            .lost_since_checkpoint(assignment, ExtentCheck::Pages)
+            .lost_since_checkpoint(assignment, ExtentCheckDepth::Pages)
             .await?
             .is_empty()
         {
@@ -187,10 +191,10 @@ impl InstanceEngine for Postgres {
 
     async fn log_end(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        scan: Option<LogScan>,
-    ) -> Result<Option<LogEnd>, StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        scan: Option<LogScanResult>,
+    ) -> Result<Option<LogEnd>, ReconcileError> {
         Ok(match scan {
             Some(scan) => Some(LogEnd(scan.end)),
             None => wal_end(member, assignment)
@@ -201,12 +205,12 @@ impl InstanceEngine for Postgres {
 
     async fn ends_before(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        scan: Option<LogScan>,
-        archived: &LogPlace,
-    ) -> Result<bool, StepError> {
-        let LogPlace::Postgres(archived) = archived else {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        scan: Option<LogScanResult>,
+        archived: &ArchivedLogPosition,
+    ) -> Result<bool, ReconcileError> {
+        let ArchivedLogPosition::Postgres(archived) = archived else {
             return Ok(false);
         };
         let end = wal_end(member, assignment).await?;
@@ -218,65 +222,65 @@ impl InstanceEngine for Postgres {
 
     async fn launch(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        start: &Start,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        start: &EngineStartOptions,
         without: &BTreeSet<String>,
-    ) -> Result<Engine, StepError> {
+    ) -> Result<RunningEngine, ReconcileError> {
         member.launch_postgres(assignment, start, without).await
     }
 
     async fn copy(
         &self,
-        member: &mut Member,
-        assignment: &Assignment,
-        from: &UpstreamFacts,
-    ) -> Result<Progress, StepError> {
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        from: &UpstreamPrimary,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         member.copy_from(assignment, from).await
     }
 
     async fn realign(
         &self,
-        member: &mut Member,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-        to: &UpstreamFacts,
-    ) -> Result<(), StepError> {
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+        to: &UpstreamPrimary,
+    ) -> Result<(), ReconcileError> {
         member.rewind_to(assignment, facts, to).await
     }
 
     async fn watch_unstarted(
         &self,
-        member: &mut Member,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-    ) -> Result<Progress, StepError> {
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         member.watch_stream(assignment, facts, false).await
     }
 
     async fn prepare_copy(
         &self,
-        _member: &Member,
-        _assignment: &Assignment,
+        _member: &LocalMember,
+        _assignment: &MemberAssignment,
         _place: &MemberPaths,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         // A copy of PostgreSQL's data needs no prepare step: the server recovers when it starts.
         Ok(())
     }
 
     async fn replay(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         place: &MemberPaths,
-        log: &RestoreLog,
-        sums: Option<&mut Checksums>,
-    ) -> Result<(), StepError> {
+        log: &LogToReplay,
+        sums: Option<&mut TableChecksums>,
+    ) -> Result<(), ReconcileError> {
         let folder = place.data().join("pg_wal");
         let laid = member
-            .lay_log(assignment, place, log, Layout::Wal(&folder))
+            .download_log(assignment, place, log, RestoreLogFolder::Wal(&folder))
             .await?;
-        let (server, config, control) = member.aside_postgres(assignment, place).await?;
+        let (server, config, control) = member.temporary_postgres(assignment, place).await?;
         // If no transaction follows the restore target, recover to the end of the WAL.
         let to = log.to.filter(|_| laid.goes_beyond);
         let is_marked = !member.restores_replica(assignment)?;
@@ -288,24 +292,24 @@ impl InstanceEngine for Postgres {
 
     async fn drop_unapplied(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         place: &MemberPaths,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         member.prepare_place(place)?;
-        let (server, config, control) = member.aside_postgres(assignment, place).await?;
+        let (server, config, control) = member.temporary_postgres(assignment, place).await?;
         Ok(server.replay_to_end_of_backup(config, &control).await?)
     }
 
     async fn scan_through(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         place: &MemberPaths,
-        sums: &Checksums,
-    ) -> Result<Comparison, StepError> {
+        sums: &TableChecksums,
+    ) -> Result<ChecksumComparison, ReconcileError> {
         member.prepare_place(place)?;
-        let (server, config, _) = member.aside_postgres(assignment, place).await?;
+        let (server, config, _) = member.temporary_postgres(assignment, place).await?;
         let running = server.start(config, None, START_TIMEOUT).await?;
         // Compare the checksums first, because the integrity check changes the data.
         let comparison = running.compare(sums).await?;
@@ -319,13 +323,17 @@ impl InstanceEngine for Postgres {
 impl InstanceServer for RunningPostgres {
     async fn make_accounts(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         member.make_roles(assignment, self).await
     }
 
-    async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+    async fn renew_roles(
+        &self,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         let version = member.postgres(assignment)?.install.version();
         Ok(renew_roles(
             self,
@@ -337,28 +345,28 @@ impl InstanceServer for RunningPostgres {
 
     async fn admit_followers(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         // Write a checkpoint on the new primary, because its followers' rewinds need one.
         self.checkpoint().await?;
         keep_slots(&*self.admin().await?, &member.wanted_slots(assignment)).await
     }
 
-    async fn lead_round(
+    async fn reconcile_primary(
         self: Arc<Self>,
-        member: &mut Member,
-        assignment: &Assignment,
-    ) -> Result<Progress, StepError> {
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         member.keep_postgres(assignment, &self).await
     }
 
     async fn follow_round(
         self: Arc<Self>,
-        member: &mut Member,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-    ) -> Result<Progress, StepError> {
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         member
             .supervise_postgres_follower(assignment, facts, &self)
             .await
@@ -366,16 +374,16 @@ impl InstanceServer for RunningPostgres {
 
     async fn take_over(
         &self,
-        member: &mut Member,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-    ) -> Result<(), StepError> {
+        member: &mut LocalMember,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+    ) -> Result<(), ReconcileError> {
         member.promote_postgres(assignment, facts, self).await
     }
 
     fn streams_snapshot(
         &self,
-        _member: &Member,
+        _member: &LocalMember,
         snapshot: &Snapshot,
     ) -> Result<bool, SnapshotError> {
         Ok(!is_last_attempt(snapshot))
@@ -383,33 +391,36 @@ impl InstanceServer for RunningPostgres {
 
     async fn snapshot_source(
         self: Arc<Self>,
-        member: &Member,
-        assignment: &Assignment,
-        wanted: Wanted<'_>,
-    ) -> Result<Box<dyn Source>, SnapshotError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        wanted: SnapshotOptions<'_>,
+    ) -> Result<Box<dyn SnapshotDataSource>, SnapshotError> {
         Ok(Box::new(
-            PostgresSource::new(member, assignment, &self, wanted).await?,
+            PostgresSnapshotSource::new(member, assignment, &self, wanted).await?,
         ))
     }
 
     fn upgrade_tool(
         self: Arc<Self>,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         wanted: &MajorUpgrade,
         place: &MemberPaths,
-    ) -> Result<Arc<dyn UpgradeTool>, StepError> {
+    ) -> Result<Arc<dyn UpgradeTool>, ReconcileError> {
         let old = member.postgres(assignment)?;
         let new = member.host.postgres(&wanted.to)?;
         Ok(Arc::new(PostgresUpgradeTool {
             tool: PostgresUpgrade::new(old, new, member.paths.clone(), place.clone()),
-            later: member.later_postgres(assignment.instance(), wanted, place)?,
+            later: member.upgrade_target_postgres(assignment.instance(), wanted, place)?,
             server: self,
         }))
     }
 }
 
-async fn wal_end(member: &Member, assignment: &Assignment) -> Result<Option<WalPlace>, StepError> {
+async fn wal_end(
+    member: &LocalMember,
+    assignment: &MemberAssignment,
+) -> Result<Option<TimelineWalPosition>, ReconcileError> {
     let control = member.tools(assignment)?.controldata().await?;
     let data = member.paths.data();
     read_log(move || quorate_postgres::wal_end(&data, &control)).await

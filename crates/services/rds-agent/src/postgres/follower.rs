@@ -4,32 +4,34 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_control::Progress;
+use quorate_control::ReconcileOutcome;
 use quorate_engines::{EngineError, MemberRole, StopMode, WalPosition};
-use quorate_integrity::ExtentCheck;
+use quorate_integrity::ExtentCheckDepth;
 use quorate_postgres::{RewindOutcome, RunningPostgres, SlotRetention, SlotTakeover, scan_wal};
-use quorate_rds::decide::member::{MemberFacts, UpstreamFacts};
-use quorate_rds::decide::stream::{FreshCopy, StreamFacts, StreamStep, decide_stream};
-use quorate_rds::model::{EngineState, MemberReport, MemberState, Role, Takeover};
+use quorate_rds::decide::member::{MemberStepInputs, UpstreamPrimary};
+use quorate_rds::decide::replication_stream::{
+    RecopyState, ReplicationStreamInputs, ReplicationStreamStep, decide_stream,
+};
+use quorate_rds::model::{EngineState, MemberReport, MemberState, TakeoverReadiness, TopologyRole};
 use tokio::net::TcpStream;
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
+use crate::assignment::MemberAssignment;
 use crate::log_check::read_log;
-use crate::member::Member;
-use crate::postgres::Tries;
-use crate::postgres::leader::keep_slots;
+use crate::member_state::LocalMember;
+use crate::postgres::RecopyBackoff;
 use crate::postgres::logical_slots::restore_logical_slots;
-use crate::sync::SyncWatch;
+use crate::postgres::primary::keep_slots;
+use crate::reconcile_loop::ReconcileError;
+use crate::sync_replication::SyncStandbyTracker;
 
-impl Member {
+impl LocalMember {
     /// One supervision pass of a PostgreSQL standby or replica: reconciles its upstream and parameters, and reports its lag.
     pub(super) async fn supervise_postgres_follower(
         &mut self,
-        assignment: &Assignment,
-        facts: &MemberFacts,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
         server: &Arc<RunningPostgres>,
-    ) -> Result<Progress, StepError> {
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         self.note_address(assignment, server.config().await.listen)
             .await?;
         let lag = server.follower_lag().await?;
@@ -50,21 +52,21 @@ impl Member {
                 .or(self.starts.withheld.trouble())
                 .or_else(|| Some(lag?.wait?.to_string())),
             data: self.data_report(),
-            takeover: Takeover::default(),
+            takeover: TakeoverReadiness::default(),
         });
         if let Some(upstream) = &facts.upstream
             && self.keep_upstream(assignment, server, upstream).await?
         {
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
-        if lag.is_some_and(|lag| lag.paused) && self.is_outgrown(assignment, server).await? {
+        if lag.is_some_and(|lag| lag.paused) && self.has_lower_limits(assignment, server).await? {
             if self.awaits_proxies(assignment).await? {
-                return Ok(Progress::Waiting);
+                return Ok(ReconcileOutcome::Waiting);
             }
             tracing::info!(instance = %assignment.id(), "the primary has higher limits than its follower: the follower restarts");
             self.restart(None).await?;
             self.release_proxies(assignment).await?;
-            return Ok(Progress::Done);
+            return Ok(ReconcileOutcome::Done);
         }
         self.set_state(assignment, MemberState::Running, None)
             .await?;
@@ -72,25 +74,25 @@ impl Member {
             .instance()
             .topology
             .role_of(&self.host.config.node)
-            == Some(Role::Primary);
+            == Some(TopologyRole::Primary);
         if is_replica {
             self.note_pause(assignment, lag.is_some_and(|lag| lag.paused))
                 .await?;
             if self.keep_replica(assignment, server).await? {
-                return Ok(Progress::Done);
+                return Ok(ReconcileOutcome::Done);
             }
             keep_slots(&*server.admin().await?, &self.wanted_slots(assignment)).await?;
             self.keep_archiving(assignment)?;
-            self.keep_summing(assignment)?;
+            self.reconcile_checksums(assignment)?;
             self.keep_snapshots(assignment).await?;
-            if assignment.instance().upgrade.is_some() && !self.is_copied()? {
+            if assignment.instance().upgrade.is_some() && !self.is_snapshot_running()? {
                 // The replica's source stops for the upgrade, and then runs another major version.
                 return self.upgrade_replica(assignment).await;
             }
         } else {
             self.retain_for_logical_slots(assignment, server).await;
             if self.keep_standby_parameters(assignment, server).await? {
-                return Ok(Progress::Done);
+                return Ok(ReconcileOutcome::Done);
             }
         }
         // Count delayed or paused replay as streaming: PostgreSQL requests a new WAL stream only after it has replayed the WAL that it has.
@@ -102,10 +104,10 @@ impl Member {
     /// Points the follower at its upstream's current address. Returns true if the address changed.
     async fn keep_upstream(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &Arc<RunningPostgres>,
-        facts: &UpstreamFacts,
-    ) -> Result<bool, StepError> {
+        facts: &UpstreamPrimary,
+    ) -> Result<bool, ReconcileError> {
         let wanted = self.upstream(assignment.instance(), facts);
         let mut config = server.config().await;
         if config.upstream.as_ref() == Some(&wanted) {
@@ -118,11 +120,11 @@ impl Member {
 
     /// Whether replay is blocked because the primary has a higher limit, such as `max_connections`. A restart raises the limit to
     /// match.
-    pub(super) async fn is_outgrown(
+    pub(super) async fn has_lower_limits(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningPostgres,
-    ) -> Result<bool, StepError> {
+    ) -> Result<bool, ReconcileError> {
         let floors = self.tools(assignment)?.controldata().await?.floors;
         Ok(server.falls_short(&floors).await?)
     }
@@ -130,9 +132,9 @@ impl Member {
     /// Reconciles a read replica: opens its endpoint, applies its parameters, and reboots it on request.
     async fn keep_replica(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &Arc<RunningPostgres>,
-    ) -> Result<bool, StepError> {
+    ) -> Result<bool, ReconcileError> {
         let done = self.open_replica(assignment).await? || self.keep_version(assignment).await?;
         Ok(done || self.keep_parameters(assignment, server).await?)
     }
@@ -140,10 +142,10 @@ impl Member {
     /// Applies static parameters to a standby once its primary runs with them.
     async fn keep_standby_parameters(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &Arc<RunningPostgres>,
-    ) -> Result<bool, StepError> {
-        let digest = self.give_parameters(assignment, server).await?;
+    ) -> Result<bool, ReconcileError> {
+        let digest = self.reload_parameters(assignment, server).await?;
         let applied = &assignment.instance().parameters_applied;
         let primary_runs_with_them = applied.digest == digest && !applied.pending_reboot;
         if primary_runs_with_them && server.settings_taken().await?.pending_restart {
@@ -157,59 +159,61 @@ impl Member {
     /// meanwhile.
     pub(crate) async fn watch_stream(
         &mut self,
-        assignment: &Assignment,
-        facts: &MemberFacts,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
         streaming: bool,
-    ) -> Result<Progress, StepError> {
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         let upstream = facts.upstream.as_ref();
         let now = Instant::now();
         let (streams, silent_for) = self.stream.poll(streaming, upstream.is_some(), now);
         if streams || upstream.is_none() {
-            self.tries = Tries::default();
+            self.tries = RecopyBackoff::default();
         }
         let fresh = match self.fresh_copy(upstream.map(|u| &u.lineage)).await {
             Ok(fresh) => fresh,
             Err(e) => {
                 self.note_no_copy(assignment, &e.into());
-                FreshCopy::None
+                RecopyState::None
             }
         };
-        let step = decide_stream(StreamFacts {
+        let step = decide_stream(ReplicationStreamInputs {
             streams,
             has_upstream: upstream.is_some(),
             silent_for,
             fresh,
         });
-        let is_kept = step == StreamStep::Copy && assignment.may_hold_own_data(facts);
+        let is_kept = step == ReplicationStreamStep::Copy && assignment.may_hold_own_data(facts);
         if facts.is_replica {
             let why = "The read replica gets no more log from its source. It is delayed, so it is not copied afresh. Set its delay to 0";
             self.note_broken(assignment, is_kept.then(|| why.to_owned()))
                 .await?;
         }
         match (step, upstream) {
-            (StreamStep::Copy, Some(upstream)) if !is_kept && !self.tries.rests() => {
+            (ReplicationStreamStep::Copy, Some(upstream))
+                if !is_kept && !self.tries.is_backing_off() =>
+            {
                 tracing::warn!(instance = %assignment.id(), "the follower receives no stream: a fresh copy is made beside the current one");
                 let version = &assignment.instance().settings.engine_version;
                 if let Err(e) = self.begin_fresh(assignment, upstream, version) {
                     self.note_no_copy(assignment, &e);
                 }
             }
-            (StreamStep::Discard, _) => self.discard_fresh()?,
-            (StreamStep::Take, _) => {
+            (ReplicationStreamStep::Discard, _) => self.discard_fresh()?,
+            (ReplicationStreamStep::Take, _) => {
                 self.take_fresh(assignment).await?;
-                return Ok(Progress::Done);
+                return Ok(ReconcileOutcome::Done);
             }
             _ => {}
         }
         Ok(if streams || upstream.is_none() {
-            Progress::Steady
+            ReconcileOutcome::Steady
         } else {
-            Progress::Waiting
+            ReconcileOutcome::Waiting
         })
     }
 
     /// Records that a new base backup for this follower failed. The engine keeps serving its existing data.
-    pub(super) fn note_no_copy(&mut self, assignment: &Assignment, error: &StepError) {
+    pub(super) fn note_no_copy(&mut self, assignment: &MemberAssignment, error: &ReconcileError) {
         tracing::warn!(instance = %assignment.id(), %error, "a fresh copy could not be made");
         self.suspect_source(assignment, error);
         self.tries.failed(error);
@@ -218,35 +222,37 @@ impl Member {
     /// Copies the upstream's data while no engine runs, and switches to the copy once it is complete.
     pub(crate) async fn copy_from(
         &mut self,
-        assignment: &Assignment,
-        from: &UpstreamFacts,
-    ) -> Result<Progress, StepError> {
+        assignment: &MemberAssignment,
+        from: &UpstreamPrimary,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
         self.report_building(assignment).await?;
         let fresh = match self.fresh_copy(Some(&from.lineage)).await {
             // An unreachable source is no failure of this instance: the copy is retried when the source is back.
-            Err(error) if !answers(from.address).await => return Err(StepError::Source(error)),
+            Err(error) if !accepts_connections(from.address).await => {
+                return Err(ReconcileError::Source(error));
+            }
             fresh => fresh?,
         };
         match fresh {
-            FreshCopy::None => {
+            RecopyState::None => {
                 let version = &assignment.instance().settings.engine_version;
                 self.begin_fresh(assignment, from, version)?;
             }
-            FreshCopy::Growing => {}
-            FreshCopy::Whole => {
+            RecopyState::Growing => {}
+            RecopyState::Whole => {
                 self.take_fresh(assignment).await?;
-                return Ok(Progress::Done);
+                return Ok(ReconcileOutcome::Done);
             }
         }
-        Ok(Progress::Waiting)
+        Ok(ReconcileOutcome::Waiting)
     }
 
     pub(crate) async fn rewind_to(
         &mut self,
-        assignment: &Assignment,
-        facts: &MemberFacts,
-        to: &UpstreamFacts,
-    ) -> Result<(), StepError> {
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
+        to: &UpstreamPrimary,
+    ) -> Result<(), ReconcileError> {
         self.report_state(EngineState::Building, facts, None);
         self.end_engine(StopMode::Fast).await;
         self.set_state(assignment, MemberState::Building, None)
@@ -286,9 +292,9 @@ impl Member {
     /// How far the server has received, if damage keeps it from replaying that. A promotion would end its log at the damage.
     async fn unreplayable(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningPostgres,
-    ) -> Result<Option<WalPosition>, StepError> {
+    ) -> Result<Option<WalPosition>, ReconcileError> {
         let wal = server.flushed_wal().await?;
         let waiting = wal
             .replayed
@@ -307,7 +313,7 @@ impl Member {
             while server.flushed_wal().await?.replayed < Some(flushed) {
                 tokio::time::sleep(REPLAY_POLL_EVERY).await;
             }
-            Ok::<_, StepError>(None)
+            Ok::<_, ReconcileError>(None)
         };
         let scan = tokio::select! {
             scan = scan => scan?,
@@ -325,16 +331,16 @@ impl Member {
 
     pub(super) async fn promote_postgres(
         &mut self,
-        assignment: &Assignment,
-        facts: &MemberFacts,
+        assignment: &MemberAssignment,
+        facts: &MemberStepInputs,
         server: &RunningPostgres,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         if self.end_replay_at_pause(assignment, server).await? {
             return Ok(());
         }
         let (unreplayable, lost) = tokio::join!(
             self.unreplayable(assignment, server),
-            self.first_lost_file(assignment, ExtentCheck::Lengths)
+            self.first_lost_file(assignment, ExtentCheckDepth::Lengths)
         );
         if lost.is_some() && !facts.is_replica {
             // The check before the next start finds it again, and hands back to the former primary.
@@ -363,7 +369,7 @@ impl Member {
             self.restart_checks()?;
         }
         self.discard_fresh()?;
-        self.sync = SyncWatch::default();
+        self.sync = SyncStandbyTracker::default();
         // The SQL roles were replicated from the source, so none need creating.
         self.bootstrapped = true;
         Ok(self.mark(assignment, &facts.own, MemberRole::Primary)?)
@@ -379,7 +385,7 @@ const PROMOTE_TIMEOUT: Duration = Duration::from_secs(600);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Whether a database server's address accepts a TCP connection.
-async fn answers(address: SocketAddr) -> bool {
+async fn accepts_connections(address: SocketAddr) -> bool {
     let connected = tokio::time::timeout(ANSWER_TIMEOUT, TcpStream::connect(address)).await;
     matches!(connected, Ok(Ok(_)))
 }

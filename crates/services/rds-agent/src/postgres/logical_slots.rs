@@ -4,13 +4,13 @@
 //! commits going.
 
 use quorate_base::Epoch;
-use quorate_postgres::{CarriedSlots, LostSlot, RunningPostgres, SlotTakeover};
+use quorate_postgres::{LostSlot, RunningPostgres, SlotTakeover, SlotTakeoverOutcome};
 use quorate_rds::model::{EventCategory, Instance};
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
-use crate::host::AgentHost;
-use crate::member::Member;
+use crate::assignment::MemberAssignment;
+use crate::dependencies::AgentHost;
+use crate::member_state::LocalMember;
+use crate::reconcile_loop::ReconcileError;
 
 /// Identifies the primary and epoch that recorded the logical slots. Replicas and restored instances inherit that record with
 /// their data, and must not use it.
@@ -18,11 +18,11 @@ fn author(instance: &Instance, epoch: Epoch) -> String {
     format!("{} at epoch {}", instance.resource_id, epoch.0)
 }
 
-impl Member {
+impl LocalMember {
     /// Records the primary's logical replication slots, once per supervision round.
     pub(super) async fn record_logical_slots(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningPostgres,
     ) {
         let Some(engine) = &mut self.engine else {
@@ -32,7 +32,11 @@ impl Member {
         let author = topology
             .standby()
             .map(|_| author(assignment.instance(), topology.epoch));
-        if let Err(error) = engine.slot_recorder.keep(server, author.as_deref()).await {
+        if let Err(error) = engine
+            .slot_recorder
+            .save_if_needed(server, author.as_deref())
+            .await
+        {
             tracing::warn!(instance = %assignment.id(), %error, "logical replication slots could not be recorded for the standby");
         }
     }
@@ -40,13 +44,13 @@ impl Member {
     /// Makes a standby retain the WAL that the primary's logical replication slots need, once per supervision round.
     pub(super) async fn retain_for_logical_slots(
         &mut self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningPostgres,
     ) {
         let Some(engine) = &mut self.engine else {
             return;
         };
-        if let Err(error) = engine.slot_retention.keep(server).await {
+        if let Err(error) = engine.slot_retention.retain_wal(server).await {
             tracing::warn!(instance = %assignment.id(), %error, "the standby could not keep the log for logical replication slots");
         }
     }
@@ -55,10 +59,10 @@ impl Member {
 /// Gives a promoted server the former primary's logical replication slots, and names those that are lost in events.
 pub(super) async fn restore_logical_slots(
     host: &AgentHost,
-    assignment: &Assignment,
+    assignment: &MemberAssignment,
     server: &RunningPostgres,
     takeover: SlotTakeover,
-) -> Result<(), StepError> {
+) -> Result<(), ReconcileError> {
     const UNRECORDED: &str = "The former primary had not recorded its logical replication slots. If it had any, their \
                               consumers must create them again, and copy the data anew";
     let topology = &assignment.instance().topology;
@@ -67,9 +71,11 @@ pub(super) async fn restore_logical_slots(
         Epoch(topology.epoch.0.saturating_sub(1)),
     );
     let messages = match takeover.finish(server, &before).await? {
-        CarriedSlots::AllBut(lost) => lost.iter().map(loss_message).collect(),
-        CarriedSlots::Unrecorded if topology.failover.is_some() => vec![UNRECORDED.to_owned()],
-        CarriedSlots::Unrecorded => Vec::new(),
+        SlotTakeoverOutcome::AllBut(lost) => lost.iter().map(loss_message).collect(),
+        SlotTakeoverOutcome::Unrecorded if topology.failover.is_some() => {
+            vec![UNRECORDED.to_owned()]
+        }
+        SlotTakeoverOutcome::Unrecorded => Vec::new(),
     };
     for message in messages {
         assignment

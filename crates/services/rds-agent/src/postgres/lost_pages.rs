@@ -13,12 +13,12 @@ use quorate_base::NodeId;
 use quorate_engines::{EngineError, blocking};
 use quorate_integrity::{BAD_PAGES_MAX, BadPage, Checkpoint, FileVersions, logged_files};
 use quorate_postgres::RunningPostgres;
-use quorate_region::transport::{Requester, Router};
+use quorate_region::transport::{RpcPeer, RpcRouter};
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
-use crate::host::AgentHost;
-use crate::member::Member;
+use crate::assignment::MemberAssignment;
+use crate::dependencies::AgentHost;
+use crate::member_state::LocalMember;
+use crate::reconcile_loop::ReconcileError;
 
 const METHOD: &str = "rds.page-versions";
 const CALL_TIMEOUT: Duration = Duration::from_secs(3_600);
@@ -32,7 +32,7 @@ const POLL_EVERY: Duration = Duration::from_millis(100);
 const CONFIRM_AFTER: Duration = Duration::from_secs(2);
 
 #[derive(Serialize, Deserialize)]
-struct VersionsQuestion {
+struct PageVersionsRequest {
     resource_id: String,
     /// Only files after this one, in the order of their names.
     after: PathBuf,
@@ -42,9 +42,9 @@ struct VersionsQuestion {
     bytes_per_s: u64,
 }
 
-pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
+pub(crate) fn route(host: &Arc<AgentHost>, router: &mut RpcRouter) {
     let host = host.clone();
-    router.on(METHOD, move |_: Requester, question: VersionsQuestion| {
+    router.on(METHOD, move |_: RpcPeer, question: PageVersionsRequest| {
         let host = host.clone();
         async move {
             answer(&host, question)
@@ -56,18 +56,18 @@ pub(crate) fn route(host: &Arc<AgentHost>, router: &mut Router) {
 
 async fn answer(
     host: &Arc<AgentHost>,
-    question: VersionsQuestion,
-) -> Result<Vec<FileVersions>, StepError> {
+    question: PageVersionsRequest,
+) -> Result<Vec<FileVersions>, ReconcileError> {
     let deadline = Instant::now() + REPLAY_WAIT;
     while host.applied_wal(&question.resource_id).await? < question.applied {
         if Instant::now() >= deadline {
-            return Err(StepError::Host(String::from(
+            return Err(ReconcileError::Host(String::from(
                 "this copy lags too far to be compared",
             )));
         }
         sleep(POLL_EVERY).await;
     }
-    let data = crate::run::member(host, &question.resource_id)?
+    let data = crate::main_loop::member(host, &question.resource_id)?
         .paths
         .data();
     let listed = data.clone();
@@ -118,15 +118,15 @@ impl AgentHost {
     pub(crate) fn postgres_server(
         &self,
         resource_id: &str,
-    ) -> Result<Arc<RunningPostgres>, StepError> {
+    ) -> Result<Arc<RunningPostgres>, ReconcileError> {
         let server = self
             .server_of(resource_id)
             .map(|it| it as Arc<dyn Any + Send + Sync>);
         let server = server.and_then(|it| it.downcast().ok());
-        server.ok_or_else(|| StepError::Host(String::from("its engine does not run")))
+        server.ok_or_else(|| ReconcileError::Host(String::from("its engine does not run")))
     }
 
-    async fn applied_wal(&self, resource_id: &str) -> Result<u64, StepError> {
+    async fn applied_wal(&self, resource_id: &str) -> Result<u64, ReconcileError> {
         let position = self.postgres_server(resource_id)?.applied_wal().await?;
         Ok(position.map_or(0, |at| at.0))
     }
@@ -134,21 +134,21 @@ impl AgentHost {
 
 /// One comparison of a member's files with another copy's.
 struct PageComparison<'a> {
-    member: &'a Member,
+    member: &'a LocalMember,
     node: NodeId,
     resource_id: String,
     checkpoint: Checkpoint,
     bytes_per_s: u64,
 }
 
-impl Member {
+impl LocalMember {
     /// The lost pages of all files, or of those that are named. None are found without another copy that is current.
     pub(super) async fn compare_pages(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         only: Option<&[PathBuf]>,
         bytes_per_s: u64,
-    ) -> Result<Vec<BadPage>, StepError> {
+    ) -> Result<Vec<BadPage>, ReconcileError> {
         let Some((node, resource_id)) = self.other_copy(assignment) else {
             return Ok(Vec::new());
         };
@@ -188,8 +188,8 @@ impl PageComparison<'_> {
         after: PathBuf,
         only: Option<Vec<PathBuf>>,
         applied: u64,
-    ) -> Result<Vec<FileVersions>, StepError> {
-        let question = VersionsQuestion {
+    ) -> Result<Vec<FileVersions>, ReconcileError> {
+        let question = PageVersionsRequest {
             resource_id: self.resource_id.clone(),
             after,
             only,
@@ -203,7 +203,7 @@ impl PageComparison<'_> {
     }
 
     /// Compares files again once the other copy has replayed all that this one did to them, as a drop or a truncation.
-    async fn confirm(&self, suspects: Vec<FileVersions>) -> Result<Vec<BadPage>, StepError> {
+    async fn confirm(&self, suspects: Vec<FileVersions>) -> Result<Vec<BadPage>, ReconcileError> {
         if suspects.is_empty() {
             return Ok(Vec::new());
         }

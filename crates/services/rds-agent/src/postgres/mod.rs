@@ -1,20 +1,20 @@
 //! PostgreSQL as the engine of a DB instance.
 
-mod aside;
 mod checkpoints;
-mod delay;
+mod delayed_replica;
 mod engine;
 mod follower;
-mod fresh;
 mod installs;
-mod leader;
 mod logical_slots;
 mod lost_pages;
-mod mend;
+mod primary;
+mod recopy;
 mod replica_upgrade;
 mod snapshot;
 mod start;
+mod temporary_server;
+mod wal_repair;
 
-pub(super) use engine::Postgres;
-pub(super) use fresh::{Growing, Tries};
+pub(super) use engine::PostgresEngine;
 pub(super) use lost_pages::route as route_page_versions;
+pub(super) use recopy::{BackgroundBaseBackup, RecopyBackoff};

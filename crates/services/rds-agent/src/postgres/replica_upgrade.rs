@@ -7,46 +7,46 @@
 //! authoritative. After it, the node needs a copy for that incarnation, and finds the completed one.
 
 use quorate_base::UnixMillis;
-use quorate_control::Progress;
+use quorate_control::ReconcileOutcome;
 use quorate_engines::StopMode;
-use quorate_rds::decide::member::UpstreamFacts;
-use quorate_rds::decide::stream::FreshCopy;
+use quorate_rds::decide::member::UpstreamPrimary;
+use quorate_rds::decide::replication_stream::RecopyState;
 use quorate_rds::decide::upgrade::can_follow;
-use quorate_rds::model::{EventCategory, Role};
+use quorate_rds::model::{EventCategory, TopologyRole};
 
-use crate::assignment::{Assignment, upstream_of};
-use crate::driver::StepError;
-use crate::member::Member;
+use crate::assignment::{MemberAssignment, upstream_of};
+use crate::member_state::LocalMember;
+use crate::reconcile_loop::ReconcileError;
 
-impl Assignment {
+impl MemberAssignment {
     /// The source's primary, if this read replica must be recopied from it because the source has completed its major version
     /// upgrade.
-    pub(crate) fn upgraded_source(&self, role: Role) -> Option<UpstreamFacts> {
+    pub(crate) fn upgraded_source(&self, role: TopologyRole) -> Option<UpstreamPrimary> {
         let instance = self.instance();
         let source = self.source.as_ref()?;
-        let is_due = role == Role::Primary && instance.upgrade.is_some();
+        let is_due = role == TopologyRole::Primary && instance.upgrade.is_some();
         upstream_of(source).filter(|_| is_due && !can_follow(instance, source))
     }
 }
 
-impl Member {
+impl LocalMember {
     /// Runs one reconcile pass of a PostgreSQL read replica's major version upgrade, which recopies its upgraded source's data.
     pub(crate) async fn upgrade_replica(
         &mut self,
-        assignment: &Assignment,
-    ) -> Result<Progress, StepError> {
-        let source = assignment.upgraded_source(Role::Primary);
+        assignment: &MemberAssignment,
+    ) -> Result<ReconcileOutcome, ReconcileError> {
+        let source = assignment.upgraded_source(TopologyRole::Primary);
         let (Some(source), Some(wanted)) = (source, &assignment.instance().upgrade) else {
-            return Ok(Progress::Waiting);
+            return Ok(ReconcileOutcome::Waiting);
         };
         match self.fresh_copy(Some(&source.lineage)).await {
-            Ok(FreshCopy::Whole) => {
+            Ok(RecopyState::Whole) => {
                 // The old data stays valid until the upgrade's catalog transaction commits, and is not needed afterwards.
                 self.end_engine(StopMode::Fast).await;
                 self.declare_replica_upgraded(assignment, &source).await?;
-                return Ok(Progress::Done);
+                return Ok(ReconcileOutcome::Done);
             }
-            Ok(FreshCopy::None) if !self.tries.rests() => {
+            Ok(RecopyState::None) if !self.tries.is_backing_off() => {
                 tracing::info!(instance = %assignment.id(), to = wanted.to, "copying its source, which has another major version");
                 if let Err(e) = self.begin_fresh(assignment, &source, &wanted.to) {
                     self.note_no_copy(assignment, &e);
@@ -55,15 +55,15 @@ impl Member {
             Ok(_) => {}
             Err(e) => self.note_no_copy(assignment, &e.into()),
         }
-        Ok(Progress::Waiting)
+        Ok(ReconcileOutcome::Waiting)
     }
 
     /// Commits a replica's major upgrade in the catalog. Does nothing if the replica was promoted meanwhile.
     async fn declare_replica_upgraded(
         &self,
-        assignment: &Assignment,
-        source: &UpstreamFacts,
-    ) -> Result<(), StepError> {
+        assignment: &MemberAssignment,
+        source: &UpstreamPrimary,
+    ) -> Result<(), ReconcileError> {
         let follows = assignment.instance().source.as_ref();
         let now = UnixMillis::now();
         let message = "The engine version upgrade finished.";

@@ -7,36 +7,38 @@ use std::path::PathBuf;
 use async_trait::async_trait;
 use quorate_backup::ReadAhead;
 use quorate_base::UnixMillis;
-use quorate_engines::{BackupPipe, EngineError, WalPosition, image};
+use quorate_engines::{BackupPipe, EngineError, WalPosition, data_tarball};
 use quorate_postgres::{
-    PostgresTools, ReplicationPeer, RunningPostgres, Upstream, replication_peers,
+    PostgresTools, ReplicationPeer, RunningPostgres, UpstreamSettings, replication_peers,
 };
-use quorate_rds::model::{LogPlace, SnapshotObject};
-use quorate_rds::packs::Packing;
+use quorate_rds::model::{ArchivedLogPosition, SnapshotObject};
+use quorate_rds::snapshot_packs::SnapshotPacker;
 use tokio::task::spawn_blocking;
 
-use crate::assignment::Assignment;
-use crate::member::Member;
-use crate::settings::application_name;
+use crate::assignment::MemberAssignment;
+use crate::engine_config::application_name;
+use crate::member_state::LocalMember;
 use crate::snapshot::{SnapshotError, not_set_up};
-use crate::taking::{Attempt, Format, PACKED, Source, Taken, Wanted};
+use crate::snapshot_attempt::{
+    PACKED, SnapshotAttempt, SnapshotDataSource, SnapshotFormat, SnapshotOptions, UploadedSnapshot,
+};
 
-pub(super) struct PostgresSource {
+pub(super) struct PostgresSnapshotSource {
     tools: PostgresTools,
-    upstream: Upstream,
+    upstream: UpstreamSettings,
     /// The primary's data folder, whose size is reported.
     data: PathBuf,
     /// The pipe through which the base backup streams, with its read end; none if the backup is staged in a file.
     pipe: Option<(BackupPipe, File)>,
 }
 
-impl PostgresSource {
+impl PostgresSnapshotSource {
     pub(super) async fn new(
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         server: &RunningPostgres,
-        wanted: Wanted<'_>,
-    ) -> Result<PostgresSource, SnapshotError> {
+        wanted: SnapshotOptions<'_>,
+    ) -> Result<PostgresSnapshotSource, SnapshotError> {
         let standby = match wanted.snapshot.failures {
             0 if !wanted.is_last => {
                 copied_standby(member, assignment, server, wanted.archived).await?
@@ -50,7 +52,7 @@ impl PostgresSource {
             }
             None => server.config().await.listen,
         };
-        let upstream = Upstream {
+        let upstream = UpstreamSettings {
             host: listen.ip().to_string(),
             port: listen.port(),
             application_name: String::from("quorate_snapshot"),
@@ -60,7 +62,7 @@ impl PostgresSource {
         let pipe = wanted
             .streams
             .then(|| BackupPipe::open(wanted.place.root(), &member.host.account));
-        Ok(PostgresSource {
+        Ok(PostgresSnapshotSource {
             tools: PostgresTools::new(host, wanted.place.clone()),
             upstream,
             data: member.paths.data(),
@@ -70,16 +72,22 @@ impl PostgresSource {
 }
 
 #[async_trait]
-impl Source for PostgresSource {
-    async fn take(self: Box<Self>, attempt: &Attempt) -> Result<Taken, SnapshotError> {
+impl SnapshotDataSource for PostgresSnapshotSource {
+    async fn take(
+        self: Box<Self>,
+        attempt: &SnapshotAttempt,
+    ) -> Result<UploadedSnapshot, SnapshotError> {
         let object = attempt.take_postgres(*self).await?;
-        Ok(Taken { object, wait: None })
+        Ok(UploadedSnapshot { object, wait: None })
     }
 }
 
-impl Attempt {
-    async fn take_postgres(&self, source: PostgresSource) -> Result<SnapshotObject, SnapshotError> {
-        let PostgresSource {
+impl SnapshotAttempt {
+    async fn take_postgres(
+        &self,
+        source: PostgresSnapshotSource,
+    ) -> Result<SnapshotObject, SnapshotError> {
+        let PostgresSnapshotSource {
             tools,
             upstream,
             data,
@@ -99,11 +107,12 @@ impl Attempt {
         let file = self.place.root().join(PACKED);
         tools.packed_backup(&upstream, &file).await?;
         let complete_at = UnixMillis::now();
-        if let Format::OneObject = self.format {
-            let data_bytes = spawn_blocking(move || image::bytes_below(&data)).await?;
+        if let SnapshotFormat::OneObject = self.format {
+            let data_bytes = spawn_blocking(move || data_tarball::bytes_below(&data)).await?;
             return self.store_file(data_bytes, complete_at).await;
         }
-        let fill = move |packer: &mut Packing| packer.add_tar(image::open_tar(&file)?);
+        let fill =
+            move |packer: &mut SnapshotPacker| packer.add_tar(data_tarball::open_tar(&file)?);
         self.store_packs(async { Ok(complete_at) }, fill).await
     }
 }
@@ -111,10 +120,10 @@ impl Attempt {
 /// The standby to back up instead of the busy primary. It must have applied all archived WAL, because later WAL is replayed on
 /// top of the backup.
 async fn copied_standby(
-    member: &Member,
-    assignment: &Assignment,
+    member: &LocalMember,
+    assignment: &MemberAssignment,
     server: &RunningPostgres,
-    archived: Option<&LogPlace>,
+    archived: Option<&ArchivedLogPosition>,
 ) -> Result<Option<SocketAddr>, EngineError> {
     let topology = &assignment.instance().topology;
     let standby = topology.standby().filter(|_| topology.in_sync);
@@ -122,7 +131,7 @@ async fn copied_standby(
         return Ok(None);
     };
     let archived = match archived {
-        Some(LogPlace::Postgres(place)) => place.position,
+        Some(ArchivedLogPosition::Postgres(place)) => place.position,
         _ => WalPosition::default(),
     };
     let peers = replication_peers(&*server.admin().await?).await?;

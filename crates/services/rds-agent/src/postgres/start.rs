@@ -3,24 +3,24 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_postgres::{PostgresHost, PostgresServer, PostgresTools};
+use quorate_postgres::{PostgresEnvironment, PostgresServer, PostgresTools};
 use quorate_rds::parameters::host_memory_bytes;
 
-use crate::assignment::Assignment;
-use crate::driver::StepError;
-use crate::fence::deadline;
-use crate::leader::keep_up_if_it_can;
-use crate::member::{Engine, Member};
-use crate::starts::{START_TIMEOUT, Start, limits};
-use crate::versions::TakenVersion;
+use crate::assignment::MemberAssignment;
+use crate::engine_start::{EngineStartOptions, START_TIMEOUT, limits};
+use crate::lease_fencing::deadline;
+use crate::member_state::{LocalMember, RunningEngine};
+use crate::primary::try_update_internal_objects;
+use crate::reconcile_loop::ReconcileError;
+use crate::version_selection::RunningVersion;
 
-impl Member {
+impl LocalMember {
     pub(crate) async fn launch_postgres(
         &self,
-        assignment: &Assignment,
-        start: &Start,
+        assignment: &MemberAssignment,
+        start: &EngineStartOptions,
         without: &BTreeSet<String>,
-    ) -> Result<Engine, StepError> {
+    ) -> Result<RunningEngine, ReconcileError> {
         let instance = assignment.instance();
         // The digest covers the requested parameters, so that omitted ones are not retried.
         let digest = assignment.wanted()?.digest();
@@ -42,13 +42,13 @@ impl Member {
         self.data.restrict(&mut config.parameters);
         let recorded = &instance.settings.engine_version;
         let host = self.host.postgres_now(recorded).await?;
-        let version = TakenVersion::new(recorded, &host.install.version().to_string());
+        let version = RunningVersion::new(recorded, &host.install.version().to_string());
         let server = PostgresServer::new(host, self.paths.clone(), limits(instance));
         let lease = &self.host.lease;
         let until = start.fenced.then(|| deadline(*lease.watch().borrow()));
         let running = server.launch(config, until).await?;
         let server = Arc::new(running);
-        let mut engine = Engine::new(
+        let mut engine = RunningEngine::new(
             server,
             leads,
             digest,
@@ -65,17 +65,23 @@ impl Member {
         // Update the engine's internal SQL objects at every start: the C library may have changed, also after a stop or a minor
         // upgrade.
         if leads && instance.credentials_applied.is_some() {
-            keep_up_if_it_can(engine.server.as_ref(), assignment).await;
+            try_update_internal_objects(engine.server.as_ref(), assignment).await;
         }
         Ok(engine)
     }
 
-    pub(crate) fn postgres(&self, assignment: &Assignment) -> Result<PostgresHost, StepError> {
+    pub(crate) fn postgres(
+        &self,
+        assignment: &MemberAssignment,
+    ) -> Result<PostgresEnvironment, ReconcileError> {
         self.host
             .postgres(&assignment.instance().settings.engine_version)
     }
 
-    pub(crate) fn tools(&self, assignment: &Assignment) -> Result<PostgresTools, StepError> {
+    pub(crate) fn tools(
+        &self,
+        assignment: &MemberAssignment,
+    ) -> Result<PostgresTools, ReconcileError> {
         Ok(PostgresTools::new(
             self.postgres(assignment)?,
             self.paths.clone(),

@@ -2,7 +2,9 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::retry;
-use quorate_rds::blue_green::{Deployment, Side, SideState, Stage, Target};
+use quorate_rds::blue_green::{
+    BlueGreenDeployment, BlueGreenSide, BlueGreenSideState, BlueGreenStage, GreenSettings,
+};
 use quorate_rds::decide::upgrade::default_group;
 use quorate_rds::model::{Instance, id_of_cluster};
 use quorate_rds::offerings::{family_of, find_class, is_minor_upgrade};
@@ -10,7 +12,9 @@ use quorate_rds::offerings::{family_of, find_class, is_minor_upgrade};
 use super::{describe, green};
 use crate::clusters::parameter_group;
 use crate::instance::create::parameter_group_for;
-use crate::{Context, RdsError, Reply, Result, identifier, invalid, migration, refused};
+use crate::{
+    RdsError, Reply, RequestContext, Result, identifier, invalid, refused, restore_upgrade,
+};
 
 /// The length limit of a blue side's identifiers, which leaves space for the green side's suffix.
 const NAME_CHARS_MAX: usize = 50;
@@ -19,16 +23,16 @@ fn letters(count: usize) -> String {
     (0..count).map(|_| rand::random_range('a'..='z')).collect()
 }
 
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     const NAME: &str = "BlueGreenDeploymentName";
     identifier::new_id(&context.params, NAME)?;
     let name = context.params.required(NAME)?;
     let id = format!("bgd-{}", letters(16));
-    migration::require_switchovers(context).await?;
+    restore_upgrade::require_switchovers(context).await?;
     retry(|| async {
-        let others = context.list::<Deployment>().await?;
+        let others = context.list::<BlueGreenDeployment>().await?;
         let blue = source(context).await?;
-        let is_in_the_way = |it: &Deployment| {
+        let is_in_the_way = |it: &BlueGreenDeployment| {
             it.name.eq_ignore_ascii_case(name)
                 || it.blue.resource_id == blue.resource_id()
                 || it.green.resource_id == blue.resource_id()
@@ -37,20 +41,20 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
             return Err(RdsError::DeploymentAlreadyExists(other.id.clone()));
         }
         check_source(context, &blue)?;
-        let mut deployment = Deployment {
+        let mut deployment = BlueGreenDeployment {
             scan_ms: 0,
             name: name.to_owned(),
             created_at: UnixMillis::now(),
             tags: context.tags()?,
             suffix: format!("-green-{}", letters(6)),
-            blue: SideState {
+            blue: BlueGreenSideState {
                 resource_id: blue.resource_id().to_owned(),
                 arn: context.arn(blue.kind(), blue.name()),
-                ..SideState::default()
+                ..BlueGreenSideState::default()
             },
-            green: SideState::default(),
+            green: BlueGreenSideState::default(),
             target: target(context, &blue).await?,
-            stage: Stage::Publishing,
+            stage: BlueGreenStage::Publishing,
             fork: Default::default(),
             canceled: None,
             later_replicas: Default::default(),
@@ -64,7 +68,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     describe::reply(context, &describe::find(context, &id).await?)
 }
 
-async fn source(context: &Context<'_>) -> Result<Side> {
+async fn source(context: &RequestContext<'_>) -> Result<BlueGreenSide> {
     let arn = context.params.required("Source")?.to_ascii_lowercase();
     if let Some(name) = arn.strip_prefix(&context.arn("db", "")) {
         let found = context
@@ -72,7 +76,7 @@ async fn source(context: &Context<'_>) -> Result<Side> {
             .await?
             .filter(|it| it.record.cluster.is_none());
         return found
-            .map(Side::Instance)
+            .map(BlueGreenSide::Instance)
             .ok_or_else(|| RdsError::InstanceNotFound(name.to_owned()));
     }
     let Some(name) = arn.strip_prefix(&context.arn("cluster", "")) else {
@@ -92,24 +96,26 @@ async fn source(context: &Context<'_>) -> Result<Side> {
     context
         .read(name)
         .await?
-        .map(Side::Cluster)
+        .map(BlueGreenSide::Cluster)
         .ok_or_else(|| RdsError::ClusterNotFound(name.to_owned()))
 }
 
-fn check_source(context: &Context<'_>, blue: &Side) -> Result<()> {
+fn check_source(context: &RequestContext<'_>, blue: &BlueGreenSide) -> Result<()> {
     let view = context.catalog().view();
     let name = blue.name();
     let [unsupported, unavailable]: [fn(String) -> RdsError; 2] = match blue {
-        Side::Instance(_) => [
+        BlueGreenSide::Instance(_) => [
             RdsError::SourceDatabaseNotSupported,
             RdsError::InvalidInstanceState,
         ],
-        Side::Cluster(_) => [
+        BlueGreenSide::Cluster(_) => [
             RdsError::SourceClusterNotSupported,
             RdsError::InvalidClusterState,
         ],
     };
-    if !blue.is_settled() || matches!(blue, Side::Cluster(it) if it.record.writer.is_none()) {
+    if !blue.is_settled()
+        || matches!(blue, BlueGreenSide::Cluster(it) if it.record.writer.is_none())
+    {
         return Err(unavailable(format!(
             "{name} must be available, and have a writer."
         )));
@@ -118,7 +124,8 @@ fn check_source(context: &Context<'_>, blue: &Side) -> Result<()> {
         "is a read replica"
     } else if blue.has_other_followers(view)? {
         "has cascading replicas, replica clusters or followers in other regions, or is in a global cluster"
-    } else if matches!(blue, Side::Instance(it) if it.record.settings.backup_retention_days == 0) {
+    } else if matches!(blue, BlueGreenSide::Instance(it) if it.record.settings.backup_retention_days == 0)
+    {
         "has no automated backups"
     } else if name.len() > NAME_CHARS_MAX
         || blue.parts(view)?.iter().any(|it| it.len() > NAME_CHARS_MAX)
@@ -132,9 +139,9 @@ fn check_source(context: &Context<'_>, blue: &Side) -> Result<()> {
     )))
 }
 
-async fn target(context: &Context<'_>, blue: &Side) -> Result<Target> {
+async fn target(context: &RequestContext<'_>, blue: &BlueGreenSide) -> Result<GreenSettings> {
     let (params, (engine, current, reported)) = (&context.params, blue.engine());
-    let later = migration::later_version(
+    let later = restore_upgrade::later_version(
         context,
         engine,
         (current, reported),
@@ -144,12 +151,12 @@ async fn target(context: &Context<'_>, blue: &Side) -> Result<Target> {
     let (version, version_asked) =
         later.map_or((current.to_owned(), None), |it| (it.version, it.reported));
     let (class, own_group, cluster_group) = match blue {
-        Side::Instance(it) => (
+        BlueGreenSide::Instance(it) => (
             &it.record.settings.class,
             &it.record.settings.parameter_group,
             None,
         ),
-        Side::Cluster(it) => {
+        BlueGreenSide::Cluster(it) => {
             let writer = it.record.writer_member().expect("the source was checked");
             (
                 &writer.class,
@@ -195,7 +202,7 @@ async fn target(context: &Context<'_>, blue: &Side) -> Result<Target> {
         }
         requested => requested.unwrap_or(class).to_owned(),
     };
-    Ok(Target {
+    Ok(GreenSettings {
         is_major: version != current && !is_minor_upgrade(current, &version),
         version,
         version_asked,

@@ -1,25 +1,25 @@
 //! `DescribeBlueGreenDeployments`, and a deployment's XML element.
 
-use quorate_rds::blue_green::{Deployment, Pair, Stage};
+use quorate_rds::blue_green::{BlueGreenDeployment, BlueGreenPair, BlueGreenStage};
 use quorate_wire::page::PageRequest;
 use quorate_wire::tags::tag_list;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::filter::Filters;
-use crate::{Context, RdsError, Reply, Result};
+use crate::filter::DescribeFilters;
+use crate::{RdsError, Reply, RequestContext, Result};
 
 pub(super) const IDENTIFIER: &str = "BlueGreenDeploymentIdentifier";
 
-pub(super) async fn find(context: &Context<'_>, id: &str) -> Result<Pair> {
+pub(super) async fn find(context: &RequestContext<'_>, id: &str) -> Result<BlueGreenPair> {
     let stored = context
         .read(&id.to_ascii_lowercase())
         .await?
         .ok_or_else(|| RdsError::DeploymentNotFound(id.to_owned()))?;
-    Ok(Pair::read(context.catalog().view(), stored)?)
+    Ok(BlueGreenPair::read(context.catalog().view(), stored)?)
 }
 
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
-    let filters = Filters::read(
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
+    let filters = DescribeFilters::read(
         &context.params,
         &[
             "blue-green-deployment-identifier",
@@ -30,11 +30,11 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     )?;
     let all = match context.params.text(IDENTIFIER) {
         Some(id) => vec![find(context, id).await?.stored],
-        None => context.list::<Deployment>().await?,
+        None => context.list::<BlueGreenDeployment>().await?,
     };
     let mut found = Vec::new();
     for stored in all {
-        let pair = Pair::read(context.catalog().view(), stored)?;
+        let pair = BlueGreenPair::read(context.catalog().view(), stored)?;
         let [source, target] = arns(context, &pair);
         let passes = filters.pass(|filter, value| match filter {
             "source" => source == value,
@@ -51,11 +51,11 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         .into_result("BlueGreenDeployments", |(_, element)| element))
 }
 
-pub(super) fn reply(context: &Context<'_>, pair: &Pair) -> Reply {
+pub(super) fn reply(context: &RequestContext<'_>, pair: &BlueGreenPair) -> Reply {
     Ok(vec![element(context, "BlueGreenDeployment", pair)?])
 }
 
-fn arns(context: &Context<'_>, pair: &Pair) -> [String; 2] {
+fn arns(context: &RequestContext<'_>, pair: &BlueGreenPair) -> [String; 2] {
     [
         (&pair.blue, &pair.stored.record.blue),
         (&pair.green, &pair.stored.record.green),
@@ -67,29 +67,32 @@ fn arns(context: &Context<'_>, pair: &Pair) -> [String; 2] {
 }
 
 /// A blue/green deployment's `Status` and `StatusDetails`, from the agents' last reports.
-pub fn status(deployment: &Deployment) -> (&'static str, Option<String>) {
+pub fn status(deployment: &BlueGreenDeployment) -> (&'static str, Option<String>) {
     status_with(deployment, deployment.reported_trouble())
 }
 
-fn status_with(deployment: &Deployment, trouble: Option<String>) -> (&'static str, Option<String>) {
+fn status_with(
+    deployment: &BlueGreenDeployment,
+    trouble: Option<String>,
+) -> (&'static str, Option<String>) {
     match &deployment.stage {
-        Stage::Following if deployment.canceled.is_some() => {
+        BlueGreenStage::Following if deployment.canceled.is_some() => {
             let mut sentences =
                 Vec::from_iter(deployment.canceled.clone().into_iter().chain(trouble));
             sentences.dedup();
             ("SWITCHOVER_FAILED", Some(sentences.join(" ")))
         }
-        Stage::Following if trouble.is_some() => ("INVALID_CONFIGURATION", trouble),
-        Stage::Following => ("AVAILABLE", None),
-        Stage::Comparing(_) | Stage::Closed(..) | Stage::Opening => {
+        BlueGreenStage::Following if trouble.is_some() => ("INVALID_CONFIGURATION", trouble),
+        BlueGreenStage::Following => ("AVAILABLE", None),
+        BlueGreenStage::Comparing(_) | BlueGreenStage::Closed(..) | BlueGreenStage::Opening => {
             ("SWITCHOVER_IN_PROGRESS", trouble)
         }
-        Stage::Completed => (
+        BlueGreenStage::Completed => (
             "SWITCHOVER_COMPLETED",
             Some(String::from("Switchover completed")),
         ),
-        Stage::Invalid(why) => ("INVALID_CONFIGURATION", Some(why.clone())),
-        Stage::Deleting => (
+        BlueGreenStage::Invalid(why) => ("INVALID_CONFIGURATION", Some(why.clone())),
+        BlueGreenStage::Deleting => (
             "DELETING",
             trouble.or_else(|| {
                 Some(String::from(
@@ -101,11 +104,11 @@ fn status_with(deployment: &Deployment, trouble: Option<String>) -> (&'static st
     }
 }
 
-fn tasks(deployment: &Deployment) -> Element {
+fn tasks(deployment: &BlueGreenDeployment) -> XmlElement {
     let done = match deployment.stage {
-        Stage::Publishing | Stage::Copying(_) | Stage::Detaching(_) => 0,
-        Stage::Upgrading => 1,
-        Stage::Subscribing => 2,
+        BlueGreenStage::Publishing | BlueGreenStage::Copying(_) | BlueGreenStage::Detaching(_) => 0,
+        BlueGreenStage::Upgrading => 1,
+        BlueGreenStage::Subscribing => 2,
         _ => 3,
     };
     let names = [
@@ -113,20 +116,24 @@ fn tasks(deployment: &Deployment) -> Element {
         "DB_ENGINE_VERSION_UPGRADE",
         "CREATING_TOPOLOGY_OF_SOURCE",
     ];
-    Element::list("Tasks", names.into_iter().enumerate(), |(at, name)| {
+    XmlElement::list("Tasks", names.into_iter().enumerate(), |(at, name)| {
         let status = match deployment.stage {
-            Stage::Invalid(_) => "FAILED",
+            BlueGreenStage::Invalid(_) => "FAILED",
             _ if at < done => "COMPLETED",
             _ if at == done => "IN_PROGRESS",
             _ => "PENDING",
         };
-        Element::new("member")
+        XmlElement::new("member")
             .field("Name", name)
             .field("Status", status)
     })
 }
 
-fn element(context: &Context<'_>, tag: &'static str, pair: &Pair) -> Result<Element> {
+fn element(
+    context: &RequestContext<'_>,
+    tag: &'static str,
+    pair: &BlueGreenPair,
+) -> Result<XmlElement> {
     let deployment = &pair.stored.record;
     let ((status, details), [source, target]) =
         (status_with(deployment, pair.trouble()), arns(context, pair));
@@ -139,21 +146,21 @@ fn element(context: &Context<'_>, tag: &'static str, pair: &Pair) -> Result<Elem
         {
             let successor = name
                 .rsplit_once("-old")
-                .filter(|_| deployment.stage == Stage::Completed)
+                .filter(|_| deployment.stage == BlueGreenStage::Completed)
                 .map_or_else(|| deployment.green_name(&name), |(name, _)| name.to_owned());
             members.push([name, successor].map(|name| context.arn("db", &name)));
         }
     }
-    Ok(Element::new(tag)
+    Ok(XmlElement::new(tag)
         .field(IDENTIFIER, &pair.stored.id)
         .field("BlueGreenDeploymentName", &deployment.name)
         .field("Source", source)
         .field("Target", target)
-        .with(Element::list(
+        .with(XmlElement::list(
             "SwitchoverDetails",
             members,
             |[source, target]| {
-                Element::new("member")
+                XmlElement::new("member")
                     .field("SourceMember", source)
                     .field("TargetMember", target)
                     .field("Status", status)

@@ -1,25 +1,25 @@
 //! Builds the records of a blue/green deployment's green side. It begins as a single read replica with the blue side's settings.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Endpoint, Stored, Txn};
-use quorate_rds::blue_green::{Deployment, Side, Target};
+use quorate_control::{Endpoint, StoredRecord, Txn};
+use quorate_rds::blue_green::{BlueGreenDeployment, BlueGreenSide, GreenSettings};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterMember, ClusterSettings, MemberName, ReplicationSource,
+    Cluster, ClusterMember, ClusterSettings, MemberNameRecord, ReplicationSource,
 };
-use quorate_rds::clusters::records::{self, member_endpoint_id, protocol_of};
-use quorate_rds::model::{Access, Instance, Settings, resource_id};
+use quorate_rds::clusters::transitions::{self, member_endpoint_id, protocol_of};
+use quorate_rds::model::{ClientAccess, Instance, InstanceSettings, resource_id};
 
 use crate::clusters::{cluster, restore};
-use crate::instance::{Storage, StorageType, check};
-use crate::{Context, Result, ports, refused};
+use crate::instance::{StorageSettings, StorageType, validation};
+use crate::{RequestContext, Result, ports, refused};
 
 pub(super) async fn insertion(
-    context: &Context<'_>,
-    deployment: &mut Deployment,
-    blue: &Side,
+    context: &RequestContext<'_>,
+    deployment: &mut BlueGreenDeployment,
+    blue: &BlueGreenSide,
 ) -> Result<Txn> {
     let mut txn = match blue {
-        Side::Instance(stored) => {
+        BlueGreenSide::Instance(stored) => {
             of_instance(
                 context,
                 deployment,
@@ -28,7 +28,7 @@ pub(super) async fn insertion(
             )
             .await?
         }
-        Side::Cluster(stored) => of_cluster(context, deployment, stored).await?,
+        BlueGreenSide::Cluster(stored) => of_cluster(context, deployment, stored).await?,
     };
     let replicas = deployment
         .later_replicas
@@ -54,7 +54,7 @@ pub(super) async fn insertion(
 }
 
 async fn add_endpoint(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     txn: Txn,
     instance: &str,
     endpoint: Endpoint,
@@ -70,7 +70,12 @@ async fn add_endpoint(
 
 /// Sets the class and parameter group of a green replica or reader. It keeps its own, unless the request or a major upgrade needs
 /// others.
-fn adapt(context: &Context<'_>, target: &Target, class: &mut String, group: &mut String) {
+fn adapt(
+    context: &RequestContext<'_>,
+    target: &GreenSettings,
+    class: &mut String,
+    group: &mut String,
+) {
     if context.params.text("TargetDBInstanceClass").is_some() {
         class.clone_from(&target.class);
     }
@@ -79,19 +84,20 @@ fn adapt(context: &Context<'_>, target: &Target, class: &mut String, group: &mut
     }
 }
 
-fn copy(context: &Context<'_>, original: &Instance) -> Result<Instance> {
+fn copy(context: &RequestContext<'_>, original: &Instance) -> Result<Instance> {
     let params = &context.params;
     let settings = &original.settings;
     let kind = params.text("TargetStorageType");
-    let storage = Storage {
+    let storage = StorageSettings {
         kind: StorageType::parse(kind.unwrap_or(&settings.storage_type))?,
-        size_gib: check::amount(params, "TargetAllocatedStorage")?
+        size_gib: validation::amount(params, "TargetAllocatedStorage")?
             .unwrap_or(settings.allocated_storage_gib),
-        iops: check::amount(params, "TargetIops")?.or(settings.iops.filter(|_| kind.is_none())),
+        iops: validation::amount(params, "TargetIops")?
+            .or(settings.iops.filter(|_| kind.is_none())),
         size_max_gib: settings.max_allocated_storage_gib,
     }
     .checked()?;
-    let settings = Settings {
+    let settings = InstanceSettings {
         master_secret: None,
         deletion_protection: false,
         multi_az: false,
@@ -108,16 +114,16 @@ fn copy(context: &Context<'_>, original: &Instance) -> Result<Instance> {
 }
 
 async fn of_instance(
-    context: &Context<'_>,
-    deployment: &mut Deployment,
-    blue: &Stored<Instance>,
-    replicas: Vec<Stored<Instance>>,
+    context: &RequestContext<'_>,
+    deployment: &mut BlueGreenDeployment,
+    blue: &StoredRecord<Instance>,
+    replicas: Vec<StoredRecord<Instance>>,
 ) -> Result<Txn> {
     context.require_key(&blue.record.settings.recorded)?;
     let name = deployment.green_name(&blue.id);
     let mut green = Instance {
         source: Some(blue.id.clone()),
-        access: Access::ReadOnly,
+        access: ClientAccess::ReadOnly,
         ..copy(context, &blue.record)?
     };
     green.settings.backup_retention_days = 0;
@@ -138,7 +144,7 @@ async fn of_instance(
     let txn = Txn::new()
         .hold(blue)
         .insert(&name, &green)
-        .require_absent::<MemberName>(&name);
+        .require_absent::<MemberNameRecord>(&name);
     add_endpoint(
         context,
         txn,
@@ -149,9 +155,9 @@ async fn of_instance(
 }
 
 async fn of_cluster(
-    context: &Context<'_>,
-    deployment: &mut Deployment,
-    blue: &Stored<Cluster>,
+    context: &RequestContext<'_>,
+    deployment: &mut BlueGreenDeployment,
+    blue: &StoredRecord<Cluster>,
 ) -> Result<Txn> {
     if let Some(member) = ["TargetAllocatedStorage", "TargetIops", "TargetStorageType"]
         .into_iter()
@@ -168,7 +174,7 @@ async fn of_cluster(
         ..source.settings.clone()
     };
     let mut green = Cluster {
-        access: Access::ReadOnly,
+        access: ClientAccess::ReadOnly,
         clone_group: Some(source.group_of_clones()),
         restore: Some(restore::of_volume(context, blue, true).await?),
         replicates: Some(ReplicationSource {
@@ -190,7 +196,7 @@ async fn of_cluster(
             txn = txn
                 .insert(
                     &name,
-                    &MemberName {
+                    &MemberNameRecord {
                         cluster: green.resource_id.clone(),
                     },
                 )
@@ -208,7 +214,7 @@ async fn of_cluster(
     }
     ports::claim_of_cluster(
         context,
-        records::insertion(txn, &name, &green),
+        transitions::insertion(txn, &name, &green),
         &name,
         &green,
     )

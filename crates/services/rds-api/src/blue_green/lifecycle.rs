@@ -2,19 +2,22 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{Txn, retry};
-use quorate_rds::blue_green::{Pair, Side, Stage};
-use quorate_rds::model::{Desired, Status};
+use quorate_rds::blue_green::{BlueGreenPair, BlueGreenSide, BlueGreenStage};
+use quorate_rds::model::{DesiredState, InstanceStatus};
 
 use super::describe::{IDENTIFIER, find, reply, status};
 use crate::clusters::cluster;
-use crate::{Context, RdsError, Reply, Result, instance, invalid};
+use crate::{RdsError, Reply, RequestContext, Result, instance, invalid};
 
 fn refuse<T>(why: impl Into<String>) -> Result<T> {
     Err(RdsError::InvalidDeploymentState(why.into()))
 }
 
 /// Changes the request's deployment. `edit` returns a transaction with any changes of other records.
-async fn change(context: &Context<'_>, edit: impl Fn(&mut Pair) -> Result<Txn> + Sync) -> Reply {
+async fn change(
+    context: &RequestContext<'_>,
+    edit: impl Fn(&mut BlueGreenPair) -> Result<Txn> + Sync,
+) -> Reply {
     retry(|| async {
         let pair = find(context, context.params.required(IDENTIFIER)?).await?;
         let mut next = pair.clone();
@@ -27,13 +30,16 @@ async fn change(context: &Context<'_>, edit: impl Fn(&mut Pair) -> Result<Txn> +
     .await
 }
 
-pub(crate) async fn switch_over(context: &Context<'_>) -> Reply {
+pub(crate) async fn switch_over(context: &RequestContext<'_>) -> Reply {
     let seconds @ 30..=3_600 = context.params.integer("SwitchoverTimeout")?.unwrap_or(300) else {
         return invalid("SwitchoverTimeout must be between 30 and 3600 seconds.");
     };
     change(context, |pair| {
         let view = context.catalog().view();
-        let Some((blue, green)) = pair.sides().filter(|_| *pair.stage() == Stage::Following) else {
+        let Some((blue, green)) = pair
+            .sides()
+            .filter(|_| *pair.stage() == BlueGreenStage::Following)
+        else {
             return refuse(format!(
                 "The blue/green deployment is {}, and cannot be switched over.",
                 status(&pair.stored.record).0
@@ -48,7 +54,7 @@ pub(crate) async fn switch_over(context: &Context<'_>) -> Reply {
             .or(pair.mismatch(view)?)
             .map_or(Ok(()), refuse)?;
         pair.stored.record.canceled = None;
-        pair.enter(Stage::Comparing(UnixMillis(
+        pair.enter(BlueGreenStage::Comparing(UnixMillis(
             UnixMillis::now().0 + seconds.unsigned_abs() * 1_000,
         )));
         Ok(Txn::new())
@@ -56,40 +62,42 @@ pub(crate) async fn switch_over(context: &Context<'_>) -> Reply {
     .await
 }
 
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let deletes_target = context.params.flag("DeleteTarget")?;
     change(context, |pair| {
-        if pair.stage().is_switching() || *pair.stage() == Stage::Deleting {
+        if pair.stage().is_switching() || *pair.stage() == BlueGreenStage::Deleting {
             return refuse(format!("The blue/green deployment is {}, and cannot be deleted.", status(&pair.stored.record).0));
         }
-        if deletes_target && *pair.stage() == Stage::Completed {
+        if deletes_target && *pair.stage() == BlueGreenStage::Completed {
             return refuse("DeleteTarget cannot be specified after the switchover: the green side is in production.");
         }
-        pair.enter(Stage::Deleting);
+        pair.enter(BlueGreenStage::Deleting);
         pair.green.as_mut().filter(|_| deletes_target).map_or(Ok(Txn::new()), |green| delete_green(context, green))
     }).await
 }
 
-fn delete_green(context: &Context<'_>, green: &mut Side) -> Result<Txn> {
+fn delete_green(context: &RequestContext<'_>, green: &mut BlueGreenSide) -> Result<Txn> {
     let view = context.catalog().view();
     if green.has_other_followers(view)? {
         return refuse("The green side has replicas of its own. Delete or promote them first.");
     }
     let mut replicas = green.replicas(view)?;
     match green {
-        Side::Cluster(stored) => stored.record = cluster::deleted(stored, true, None, true)?,
-        Side::Instance(primary) => {
+        BlueGreenSide::Cluster(stored) => {
+            stored.record = cluster::deleted(stored, true, None, true)?
+        }
+        BlueGreenSide::Instance(primary) => {
             for stored in replicas
                 .iter_mut()
                 .chain([primary])
-                .filter(|it| it.record.desired != Desired::Deleted)
+                .filter(|it| it.record.desired != DesiredState::Deleted)
             {
                 instance::check_deletion(stored, true, None)?;
                 (
                     stored.record.desired,
                     stored.record.status,
                     stored.record.order,
-                ) = (Desired::Deleted, Status::Deleting, None);
+                ) = (DesiredState::Deleted, InstanceStatus::Deleting, None);
             }
         }
     }

@@ -1,41 +1,43 @@
 //! The catalog's records of clusters' automated backups, for descriptions and restores.
 
-use quorate_backup::{Base, Restorable, RestorePlan, Unrestorable, decide_restore};
+use quorate_backup::{
+    BaseBackup, RestorableRange, RestorePlan, UnrestorableReason, decide_restore,
+};
 use quorate_base::UnixMillis;
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_rds::clusters::backup::{bases_of, chains_at, restorable_to};
 use quorate_rds::clusters::model::{Cluster, ClusterBackup, ClusterSnapshot, RestoreSource};
 use quorate_volume::protocol::Lsn;
 
-use crate::{Context, Result, restore_time};
+use crate::{RequestContext, Result, restore_time};
 
 /// The catalog records of all Aurora clusters' continuous backups and snapshots, as one request read them.
-pub(super) struct Backups {
-    backups: Vec<Stored<ClusterBackup>>,
-    snapshots: Vec<Stored<ClusterSnapshot>>,
+pub(super) struct ClusterBackupRecords {
+    backups: Vec<StoredRecord<ClusterBackup>>,
+    snapshots: Vec<StoredRecord<ClusterSnapshot>>,
 }
 
-impl Backups {
-    pub(super) async fn read(context: &Context<'_>) -> Result<Backups> {
-        Ok(Backups {
+impl ClusterBackupRecords {
+    pub(super) async fn read(context: &RequestContext<'_>) -> Result<ClusterBackupRecords> {
+        Ok(ClusterBackupRecords {
             backups: context.list().await?,
             snapshots: context.list().await?,
         })
     }
 
-    pub(super) fn of(&self, cluster: &Cluster) -> Option<&Stored<ClusterBackup>> {
+    pub(super) fn of(&self, cluster: &Cluster) -> Option<&StoredRecord<ClusterBackup>> {
         let mut backups = self.backups.iter();
         backups.find(|backup| backup.id == cluster.resource_id)
     }
 
-    fn bases(&self, cluster: &Cluster) -> Vec<Base<Lsn>> {
+    fn bases(&self, cluster: &Cluster) -> Vec<BaseBackup<Lsn>> {
         let snapshots = self.snapshots.iter();
         let snapshots = snapshots.map(|snapshot| (snapshot.id.as_str(), &snapshot.record));
         bases_of(snapshots, &cluster.resource_id)
     }
 
     /// The PITR windows to which a cluster can be restored, oldest first.
-    pub(super) fn restorable(&self, cluster: &Cluster, now: UnixMillis) -> Vec<Restorable> {
+    pub(super) fn restorable(&self, cluster: &Cluster, now: UnixMillis) -> Vec<RestorableRange> {
         let backup = self.of(cluster).map(|backup| &backup.record);
         restorable_to(cluster, backup, &self.snapshots, now)
     }
@@ -43,12 +45,12 @@ impl Backups {
     /// The source of a cluster's restore to a point in time, and the snapshot that is its base.
     pub(super) fn source(
         &self,
-        cluster: &Stored<Cluster>,
+        cluster: &StoredRecord<Cluster>,
         to: UnixMillis,
-    ) -> Result<(RestoreSource, &Stored<ClusterSnapshot>)> {
+    ) -> Result<(RestoreSource, &StoredRecord<ClusterSnapshot>)> {
         let record = &cluster.record;
         let plan = match self.of(record) {
-            None => Err(Unrestorable::Nothing),
+            None => Err(UnrestorableReason::Nothing),
             Some(backup) => {
                 let bases = self.bases(record);
                 let days = record.settings.backup_retention_days;

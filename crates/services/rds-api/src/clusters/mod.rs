@@ -3,9 +3,9 @@
 //! Owns the request parameters and response shapes of clusters and their members. Handlers start nothing.
 
 mod backup;
-mod capacity;
 pub(crate) mod cluster;
 pub(crate) mod endpoint;
+mod host_check;
 pub(crate) mod member;
 pub(crate) mod multi_az;
 pub(crate) mod parameter_group;

@@ -1,14 +1,14 @@
 //! DB cluster parameter groups, and the one that a cluster names.
 
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::{Cluster, ClusterParameterGroup};
 use quorate_rds::model::{Instance, ParameterGroup};
 
-use crate::engines::Engines;
-use crate::parameter_group::{FoundGroup, GroupKind, find};
-use crate::{Context, RdsError, Result};
+use crate::engines::AvailableEngines;
+use crate::parameter_group::{ParameterGroupKind, ResolvedParameterGroup, find};
+use crate::{RdsError, RequestContext, Result};
 
-impl GroupKind for ClusterParameterGroup {
+impl ParameterGroupKind for ClusterParameterGroup {
     const ELEMENT: &'static str = "DBClusterParameterGroup";
     const LIST: &'static str = "DBClusterParameterGroups";
     const NAME: &'static str = "DBClusterParameterGroupName";
@@ -25,7 +25,7 @@ impl GroupKind for ClusterParameterGroup {
         &self.0
     }
 
-    fn families(engines: &Engines) -> Vec<String> {
+    fn families(engines: &AvailableEngines) -> Vec<String> {
         let families = engines.cluster_families().into_iter();
         families.map(|(family, _)| family).collect()
     }
@@ -34,9 +34,9 @@ impl GroupKind for ClusterParameterGroup {
         RdsError::ClusterGroupNotFound(name.to_owned())
     }
 
-    async fn in_use(context: &Context<'_>, name: &str) -> Result<Option<String>> {
-        let clusters: Vec<Stored<Cluster>> = context.list().await?;
-        let is_used = clusters.iter().any(|Stored { record, .. }| {
+    async fn in_use(context: &RequestContext<'_>, name: &str) -> Result<Option<String>> {
+        let clusters: Vec<StoredRecord<Cluster>> = context.list().await?;
+        let is_used = clusters.iter().any(|StoredRecord { record, .. }| {
             let upgrades = record
                 .upgrades
                 .present
@@ -45,7 +45,7 @@ impl GroupKind for ClusterParameterGroup {
             let mut next = upgrades.map(|upgrade| &upgrade.major.parameter_group);
             record.settings.parameter_group == name || next.any(|next| next == name)
         });
-        let instances: Vec<Stored<Instance>> = context.list().await?;
+        let instances: Vec<StoredRecord<Instance>> = context.list().await?;
         let is_used = is_used
             || instances
                 .iter()
@@ -60,9 +60,9 @@ impl GroupKind for ClusterParameterGroup {
 
 /// Looks up the DB cluster parameter group with this name.
 pub(crate) async fn named(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
-) -> Result<FoundGroup<ClusterParameterGroup>> {
+) -> Result<ResolvedParameterGroup<ClusterParameterGroup>> {
     match find(context, name).await {
         Err(RdsError::ClusterGroupNotFound(name)) => {
             Err(RdsError::ClusterParameterGroupNotFound(name))
@@ -73,11 +73,11 @@ pub(crate) async fn named(
 
 /// Looks up a DB cluster parameter group, and checks that it fits this engine and version.
 pub(crate) async fn for_version(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
     engine: &str,
     version: &str,
-) -> Result<FoundGroup<ClusterParameterGroup>> {
+) -> Result<ResolvedParameterGroup<ClusterParameterGroup>> {
     named(context, name)
         .await?
         .for_version(context, engine, version)

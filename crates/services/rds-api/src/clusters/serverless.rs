@@ -1,18 +1,23 @@
 //! Validates a cluster's `ServerlessV2ScalingConfiguration`, and the instance class `db.serverless` that requires it.
 
-use quorate_rds::clusters::model::{Capacity, ClusterSettings, SERVERLESS_CLASS, Scaling};
-use quorate_rds::model::Host;
-use quorate_wire::query::Params;
-use quorate_wire::xml::Element;
+use quorate_rds::clusters::model::{
+    ClusterSettings, SERVERLESS_CLASS, ServerlessCapacity, ServerlessScaling,
+};
+use quorate_rds::model::HostEngineList;
+use quorate_wire::query::QueryParams;
+use quorate_wire::xml::XmlElement;
 
-use crate::{Context, RdsError, Result, invalid, refused};
+use crate::{RdsError, RequestContext, Result, invalid, refused};
 
 const NAME: &str = "ServerlessV2ScalingConfiguration";
 const ACUS_MAX: f64 = 256.0;
 const PAUSE_AFTER_S: std::ops::RangeInclusive<i64> = 300..=86_400;
 
 /// Applies the request's serverless capacity range to the settings.
-pub(super) async fn change(context: &Context<'_>, settings: &mut ClusterSettings) -> Result<()> {
+pub(super) async fn change(
+    context: &RequestContext<'_>,
+    settings: &mut ClusterSettings,
+) -> Result<()> {
     let params = &context.params;
     let old = settings.scaling;
     let min = capacity(params, "MinCapacity")?.or(old.map(|old| old.min));
@@ -28,12 +33,12 @@ pub(super) async fn change(context: &Context<'_>, settings: &mut ClusterSettings
                 "Serverless v2 minimum capacity must be less than or equal to the maximum capacity.",
             );
         }
-        (_, Some(max), _) if max <= Capacity::STEP => {
+        (_, Some(max), _) if max <= ServerlessCapacity::STEP => {
             return invalid("Serverless v2 maximum capacity must be at least 1.0.");
         }
         (Some(min), Some(max), _) => {
             let kept = old.map_or(*PAUSE_AFTER_S.start(), |old| old.pause_after_s.into());
-            Some(Scaling {
+            Some(ServerlessScaling {
                 min,
                 max,
                 pause_after_s: pause_after_s.unwrap_or(kept) as u32,
@@ -48,13 +53,13 @@ pub(super) async fn change(context: &Context<'_>, settings: &mut ClusterSettings
     check_nodes(context, settings).await
 }
 
-fn capacity(params: &Params<'_>, member: &str) -> Result<Option<Capacity>> {
+fn capacity(params: &QueryParams<'_>, member: &str) -> Result<Option<ServerlessCapacity>> {
     let Some(text) = params.text(&format!("{NAME}.{member}")) else {
         return Ok(None);
     };
     match text.parse::<f64>() {
         Ok(acus) if (0.0..=ACUS_MAX).contains(&acus) && (acus * 2.0).fract() == 0.0 => {
-            Ok(Some(Capacity((acus * 2.0) as u16)))
+            Ok(Some(ServerlessCapacity((acus * 2.0) as u16)))
         }
         _ => invalid(format!(
             "Serverless v2 capacity value {text:.20} is not valid. It must be a multiple of 0.5, from 0 to {ACUS_MAX}."
@@ -64,10 +69,13 @@ fn capacity(params: &Params<'_>, member: &str) -> Result<Option<Capacity>> {
 
 /// Refuses Serverless v2 and Data API settings while a node runs an earlier release, which would drop them from the cluster's
 /// record.
-pub(crate) async fn check_nodes(context: &Context<'_>, settings: &ClusterSettings) -> Result<()> {
+pub(crate) async fn check_nodes(
+    context: &RequestContext<'_>,
+    settings: &ClusterSettings,
+) -> Result<()> {
     if (settings.scaling.is_some() || settings.http_endpoint)
         && let Some(host) = context
-            .list::<Host>()
+            .list::<HostEngineList>()
             .await?
             .iter()
             .find(|host| !host.record.knows_serverless)
@@ -81,7 +89,7 @@ pub(crate) async fn check_nodes(context: &Context<'_>, settings: &ClusterSetting
 }
 
 /// Refuses the class `db.serverless` in a cluster without a serverless capacity range.
-pub(super) fn check_class(params: &Params<'_>, settings: &ClusterSettings) -> Result<()> {
+pub(super) fn check_class(params: &QueryParams<'_>, settings: &ClusterSettings) -> Result<()> {
     if params.text("DBInstanceClass") == Some(SERVERLESS_CLASS) && settings.scaling.is_none() {
         return Err(RdsError::InvalidClusterState(String::from(
             "Set the Serverless v2 scaling configuration on the parent DB cluster before creating a Serverless v2 DB instance.",
@@ -90,8 +98,8 @@ pub(super) fn check_class(params: &Params<'_>, settings: &ClusterSettings) -> Re
     Ok(())
 }
 
-pub(super) fn shape(scaling: Scaling) -> Element {
-    Element::new(NAME)
+pub(super) fn shape(scaling: ServerlessScaling) -> XmlElement {
+    XmlElement::new(NAME)
         .field("MinCapacity", scaling.min.acus())
         .field("MaxCapacity", scaling.max.acus())
         .field_if(
@@ -101,8 +109,8 @@ pub(super) fn shape(scaling: Scaling) -> Element {
 }
 
 /// The serverless capacity range that every version of Aurora allows.
-pub(crate) fn support() -> Element {
-    Element::new("ServerlessV2FeaturesSupport")
+pub(crate) fn support() -> XmlElement {
+    XmlElement::new("ServerlessV2FeaturesSupport")
         .field("MinCapacity", 0)
         .field("MaxCapacity", ACUS_MAX)
 }

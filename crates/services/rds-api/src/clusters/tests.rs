@@ -2,6 +2,7 @@
 
 mod clusters;
 mod endpoints;
+mod fixture;
 mod groups;
 mod members;
 mod modifications;
@@ -10,4 +11,3 @@ mod mysql;
 mod replicas;
 mod snapshots;
 mod upgrades;
-mod world;

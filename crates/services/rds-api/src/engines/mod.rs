@@ -1,9 +1,9 @@
 //! Engines that the region's hosts can run, and the classes to run them on.
 
-mod found;
+mod installed;
 mod orderable;
 mod versions;
 
-pub(crate) use found::Engines;
+pub(crate) use installed::AvailableEngines;
 pub(crate) use orderable::describe as describe_orderable;
 pub(crate) use versions::describe as describe_versions;

@@ -1,25 +1,25 @@
 //! `DescribeOrderableDBInstanceOptions`.
 
-use quorate_rds::clusters::model::Capacity;
+use quorate_rds::clusters::model::ServerlessCapacity;
 use quorate_rds::offerings::{ApiEngine, InstanceClass, all_classes, matches_version};
 use quorate_wire::page::PageRequest;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::engines::Engines;
-use crate::filter::Filters;
+use crate::engines::AvailableEngines;
+use crate::filter::DescribeFilters;
 use crate::instance::StorageType;
-use crate::{Context, Reply};
+use crate::{Reply, RequestContext};
 
 /// The largest page that AWS gives of orderable options.
 const ORDERABLE_RECORDS_MAX: i64 = 10_000;
 
 /// `DescribeOrderableDBInstanceOptions`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read_within(params, ORDERABLE_RECORDS_MAX)?;
-    Filters::read(params, &[])?;
+    DescribeFilters::read(params, &[])?;
     let engine = ApiEngine::find(params.required("Engine")?);
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let licensed = |it: &ApiEngine| params.admits("LicenseModel", it.packaged_program().license());
     let fits = engine.as_ref().is_none_or(licensed)
         && params.boolean("Vpc")? != Some(false)
@@ -29,7 +29,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     classes.extend(
         engine
             .is_some_and(ApiEngine::is_clusters)
-            .then(|| Capacity::STEP.class()),
+            .then(|| ServerlessCapacity::STEP.class()),
     );
     let versions = engine.into_iter().filter(|_| fits);
     let versions = versions.flat_map(|engine| {
@@ -79,12 +79,12 @@ fn storage_word(storage: Option<StorageType>) -> &'static str {
 }
 
 fn orderable_element(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     engine: ApiEngine,
     version: &str,
     class: &InstanceClass,
     storage: Option<StorageType>,
-) -> Element {
+) -> XmlElement {
     let cluster = storage.is_none();
     let has_clusters = storage.is_some_and(StorageType::is_for_clusters);
     let has_clusters = cluster || (engine.has_multi_az_clusters() && has_clusters);
@@ -98,17 +98,17 @@ fn orderable_element(
         "OutpostCapable",
         "SupportsDedicatedLogVolume",
     ];
-    Element::new("OrderableDBInstanceOption")
+    XmlElement::new("OrderableDBInstanceOption")
         .field("Engine", engine.name())
         .field("EngineVersion", version)
         .field("SupportsPerformanceInsights", true)
         .field("SupportsGlobalDatabases", engine.is_clusters())
         .field("DBInstanceClass", &class.name)
         .field("LicenseModel", engine.packaged_program().license())
-        .with(Element::list(
+        .with(XmlElement::list(
             "AvailabilityZones",
             &context.region.zones,
-            |zone| Element::new("AvailabilityZone").field("Name", zone),
+            |zone| XmlElement::new("AvailabilityZone").field("Name", zone),
         ))
         .field("MultiAZCapable", !cluster)
         .field("ReadReplicaCapable", !cluster)
@@ -121,12 +121,16 @@ fn orderable_element(
         .field_if("MaxStorageSize", size.map(|(_, max)| max))
         .field_if("MinIopsPerDbInstance", iops.map(|(min, _)| min))
         .field_if("MaxIopsPerDbInstance", iops.map(|(_, max)| max))
-        .with_all(no.map(|name| Element::text(name, false)))
-        .with(Element::new("AvailableProcessorFeatures"))
-        .with(Element::texts(
+        .with_all(no.map(|name| XmlElement::text(name, false)))
+        .with(XmlElement::new("AvailableProcessorFeatures"))
+        .with(XmlElement::texts(
             "SupportedEngineModes",
             "member",
             ["provisioned"],
         ))
-        .with(Element::texts("SupportedNetworkTypes", "member", ["IPV4"]))
+        .with(XmlElement::texts(
+            "SupportedNetworkTypes",
+            "member",
+            ["IPV4"],
+        ))
 }

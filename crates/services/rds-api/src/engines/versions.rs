@@ -5,17 +5,17 @@ use quorate_rds::offerings::{
     requested_major, split_family, version_key,
 };
 use quorate_wire::page::PageRequest;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::engines::Engines;
-use crate::filter::Filters;
-use crate::{Context, Reply};
+use crate::engines::AvailableEngines;
+use crate::filter::DescribeFilters;
+use crate::{Reply, RequestContext};
 
 /// `DescribeDBEngineVersions`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
-    let filters = Filters::read(
+    let filters = DescribeFilters::read(
         params,
         &[
             "db-parameter-group-family",
@@ -26,7 +26,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         ],
     )?;
     let default_only = params.flag("DefaultOnly")?;
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let families = params.text("DBParameterGroupFamily").into_iter();
     let family = families
         .chain(filters.values("db-parameter-group-family"))
@@ -82,11 +82,11 @@ fn major(engine: ApiEngine, version: &str) -> String {
 }
 
 fn version_element(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     engine: ApiEngine,
     version: &str,
     all: &[&str],
-) -> Element {
+) -> XmlElement {
     let is_major = |other: &str| is_major_upgrade(engine.name(), version, other);
     let newer = |other: &&&str| is_minor_upgrade(version, other) || is_major(other);
     let modes = engine.is_clusters().then_some("provisioned");
@@ -98,17 +98,17 @@ fn version_element(
         "SupportsLocalWriteForwarding",
         "SupportsIntegrations",
     ];
-    Element::new("DBEngineVersion")
+    XmlElement::new("DBEngineVersion")
         .field("Engine", engine.name())
         .field("MajorEngineVersion", major(engine, version))
         .field("EngineVersion", version)
         .field("SupportsLogExportsToCloudwatchLogs", true)
-        .with(Element::texts(
+        .with(XmlElement::texts(
             "ExportableLogTypes",
             "member",
-            crate::recorded::logs_of(engine.name())
+            crate::stored_options::logs_of(engine.name())
                 .iter()
-                .filter(|name| quorate_rds::monitored::is_exportable(name)),
+                .filter(|name| quorate_rds::monitored_instances::is_exportable(name)),
         ))
         .field("SupportsGlobalDatabases", engine.is_clusters())
         .field(
@@ -125,11 +125,11 @@ fn version_element(
             "DBEngineVersionDescription",
             engine.describe_version(version),
         )
-        .with(Element::list(
+        .with(XmlElement::list(
             "ValidUpgradeTarget",
             all.iter().rev().filter(newer),
             |target| {
-                Element::new("UpgradeTarget")
+                XmlElement::new("UpgradeTarget")
                     .field("Engine", engine.name())
                     .field("EngineVersion", target)
                     .field("Description", engine.describe_version(target))
@@ -137,16 +137,16 @@ fn version_element(
                     .field("IsMajorVersionUpgrade", is_major(target))
             },
         ))
-        .with(Element::texts("SupportedEngineModes", "member", modes))
-        .with_all(empty.map(Element::new))
+        .with(XmlElement::texts("SupportedEngineModes", "member", modes))
+        .with_all(empty.map(XmlElement::new))
         .field("SupportsReadReplica", true)
-        .with_all(no.map(|name| Element::text(name, false)))
+        .with_all(no.map(|name| XmlElement::text(name, false)))
         .field("SupportsCertificateRotationWithoutRestart", true)
-        .with(Element::texts(
+        .with(XmlElement::texts(
             "SupportedCACertificateIdentifiers",
             "member",
             [&context.region.ca_identifier],
         ))
         .field("Status", "available")
-        .with(Element::new("TagList"))
+        .with(XmlElement::new("TagList"))
 }

@@ -1,21 +1,21 @@
 //! `DescribeGlobalClusters`, and the shape of a global cluster.
 
 use quorate_base::RegionName;
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::clusters::records::global_endpoint_id;
-use quorate_rds::global::{Copies, GlobalCluster, Transition, member_of};
+use quorate_rds::clusters::transitions::global_endpoint_id;
+use quorate_rds::global::{GlobalCluster, GlobalClusterSync, GlobalPrimaryChange, member_of};
 use quorate_wire::page::PageRequest;
 use quorate_wire::tags::tag_list;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::filter::Filters;
-use crate::{Context, RdsError, Reply, Result};
+use crate::filter::DescribeFilters;
+use crate::{RdsError, Reply, RequestContext, Result};
 
 pub(super) const IDENTIFIER: &str = "GlobalClusterIdentifier";
 
-pub(super) fn copies(context: &Context<'_>) -> Copies {
-    Copies {
+pub(super) fn copies(context: &RequestContext<'_>) -> GlobalClusterSync {
+    GlobalClusterSync {
         catalog: context.catalog().clone(),
         links: context.region.links.clone(),
         owner: context.owner(),
@@ -23,9 +23,9 @@ pub(super) fn copies(context: &Context<'_>) -> Copies {
 }
 
 pub(super) async fn named(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
-) -> Result<Option<Stored<GlobalCluster>>> {
+) -> Result<Option<StoredRecord<GlobalCluster>>> {
     Ok(GlobalCluster::named(
         context.catalog().current_view().await?,
         &context.region.name,
@@ -34,7 +34,7 @@ pub(super) async fn named(
 }
 
 /// The global cluster of the request.
-pub(super) async fn find(context: &Context<'_>) -> Result<Stored<GlobalCluster>> {
+pub(super) async fn find(context: &RequestContext<'_>) -> Result<StoredRecord<GlobalCluster>> {
     let name = context.params.required(IDENTIFIER)?;
     named(context, name)
         .await?
@@ -43,7 +43,7 @@ pub(super) async fn find(context: &Context<'_>) -> Result<Stored<GlobalCluster>>
 
 /// The region of the member with this ARN, or with this identifier in this region.
 pub(super) fn region_of(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     global: &GlobalCluster,
     name: &str,
 ) -> Option<RegionName> {
@@ -63,16 +63,16 @@ pub(super) fn region_of(
         .cloned()
 }
 
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
-    let filters = Filters::read(&context.params, &["db-cluster-id", "region"])?;
+    let filters = DescribeFilters::read(&context.params, &["db-cluster-id", "region"])?;
     let all = if context.params.text(IDENTIFIER).is_some() {
         vec![find(context).await?]
     } else {
         context.list().await?
     };
     let mut found = Vec::new();
-    for Stored { id, record, .. } in all {
+    for StoredRecord { id, record, .. } in all {
         let passes = filters.pass(|filter, value| {
             if filter == "region" {
                 record.members.keys().any(|it| it.as_str() == value)
@@ -94,13 +94,13 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
 }
 
 /// Builds the response to a global cluster's change. It first sends the change to the other regions, which clients may call next.
-pub(super) async fn reply(context: &Context<'_>, id: &str, global: GlobalCluster) -> Reply {
-    copies(context).spread(id).await?;
+pub(super) async fn reply(context: &RequestContext<'_>, id: &str, global: GlobalCluster) -> Reply {
+    copies(context).sync_with_regions(id).await?;
     Ok(vec![element(context, "GlobalCluster", id, global)?])
 }
 
 fn endpoint(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     global: &GlobalCluster,
     local: Option<&Cluster>,
 ) -> Option<String> {
@@ -121,11 +121,11 @@ fn endpoint(
 }
 
 fn element(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     tag: &'static str,
     id: &str,
     mut global: GlobalCluster,
-) -> Result<Element> {
+) -> Result<XmlElement> {
     // Prefer local state for this region's cluster: the primary's (home) region may be unreachable, and its record stale.
     let local = member_of(context.catalog().view(), id)?.map(|it| it.record);
     global
@@ -139,7 +139,7 @@ fn element(
         member.is_connected = cluster.is_connected_secondary();
     }
     let arn = |region| global.member_arn(context.account, region);
-    let members = Element::list(
+    let members = XmlElement::list(
         "GlobalClusterMembers",
         &global.members,
         |(region, member)| {
@@ -149,9 +149,9 @@ fn element(
                 .keys()
                 .filter(|other| is_writer && *other != region)
                 .filter_map(arn);
-            Element::new("GlobalClusterMember")
+            XmlElement::new("GlobalClusterMember")
                 .field_if("DBClusterArn", arn(region))
-                .with(Element::texts("Readers", "member", readers))
+                .with(XmlElement::texts("Readers", "member", readers))
                 .field("IsWriter", is_writer)
                 .field_if(
                     "GlobalWriteForwardingStatus",
@@ -169,19 +169,19 @@ fn element(
     );
     let state = global.transition.as_ref().map(|transition| {
         let (status, from, to, is_failover) = match transition {
-            Transition::CatchingUp { to, .. } => ("pending", &global.home, to, false),
-            Transition::Demoting { to, .. } => (global.status(), &global.home, to, false),
-            Transition::Promoting { from, is_failover } => {
+            GlobalPrimaryChange::CatchingUp { to, .. } => ("pending", &global.home, to, false),
+            GlobalPrimaryChange::Demoting { to, .. } => (global.status(), &global.home, to, false),
+            GlobalPrimaryChange::Promoting { from, is_failover } => {
                 (global.status(), from, &global.home, *is_failover)
             }
         };
-        Element::new("FailoverState")
+        XmlElement::new("FailoverState")
             .field("Status", status)
             .field_if("FromDbClusterArn", arn(from))
             .field_if("ToDbClusterArn", arn(to))
             .field("IsDataLossAllowed", is_failover)
     });
-    let element = Element::new(tag)
+    let element = XmlElement::new(tag)
         .field(IDENTIFIER, &global.name)
         .field("GlobalClusterResourceId", id)
         .field(
@@ -198,5 +198,5 @@ fn element(
         .field_if("Endpoint", endpoint(context, &global, local.as_ref()))
         .with(members)
         .with(tag_list(&global.tags));
-    Ok(state.into_iter().fold(element, Element::with))
+    Ok(state.into_iter().fold(element, XmlElement::with))
 }

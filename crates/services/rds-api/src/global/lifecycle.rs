@@ -3,21 +3,23 @@
 use std::collections::BTreeMap;
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn, retry};
-use quorate_rds::blue_green::{Deployment, Side};
-use quorate_rds::clusters::model::{Cluster, ClusterSettings, Lineage};
-use quorate_rds::clusters::records;
+use quorate_control::{StoredRecord, Txn, retry};
+use quorate_rds::blue_green::{BlueGreenDeployment, BlueGreenSide};
+use quorate_rds::clusters::model::{Cluster, ClusterSettings, WriteLineage};
+use quorate_rds::clusters::transitions;
 use quorate_rds::global::GlobalCluster;
-use quorate_rds::model::{Host, Tag, resource_id};
-use quorate_rds::offerings::{ApiEngine, Program, requested_major};
+use quorate_rds::model::{HostEngineList, Tag, resource_id};
+use quorate_rds::offerings::{ApiEngine, EngineProgram, requested_major};
 use quorate_wire::tags::check_tag_count;
 
 use super::describe::{IDENTIFIER, copies, find, named, reply};
 use super::members::{NO_MANAGED_PASSWORD, enroll, membership};
 use crate::clusters::cluster::{self, lifecycle::require_available};
-use crate::engines::Engines;
-use crate::instance::check;
-use crate::{Context, RdsError, Reply, Result, identifier, invalid, migration, ports, refused};
+use crate::engines::AvailableEngines;
+use crate::instance::validation;
+use crate::{
+    RdsError, Reply, RequestContext, Result, identifier, invalid, ports, refused, restore_upgrade,
+};
 
 const OF_SOURCE: [&str; 3] = ["Engine", "EngineVersion", "DatabaseName"];
 /// Terraform's provider upgrades each member after "doesn't support minor version upgrades", and its older versions after "only
@@ -27,16 +29,16 @@ const NO_MAJOR_UPGRADE: &str = "A global cluster has its primary's version. Remo
 const PROTECTED: &str =
     "Cannot delete protected Global Cluster, please disable deletion protection and try again.";
 
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = identifier::new_id(params, IDENTIFIER)?;
     let id = resource_id("cluster");
     let here = &context.region.name;
-    migration::require_switchovers(context).await?;
+    restore_upgrade::require_switchovers(context).await?;
     let global = retry(|| async {
         // Global clusters' catalog records are not keyed by name. So rewrite an unrelated record, the first host's, to make
         // concurrent creations with one name conflict.
-        let mut txn = Txn::new().hold(context.list::<Host>().await?.first());
+        let mut txn = Txn::new().hold(context.list::<HostEngineList>().await?.first());
         require_free(context, &name).await?;
         let source = source(context).await?;
         let settings = match &source {
@@ -55,7 +57,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
                 .to_owned(),
             tags: context.tags()?,
             home: here.clone(),
-            history: Lineage {
+            history: WriteLineage {
                 since: UnixMillis::now(),
                 region: here.clone(),
             },
@@ -75,7 +77,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
             };
             txn = ports::claim_of_cluster(
                 context,
-                records::change_in(txn, &source, &primary),
+                transitions::change_in(txn, &source, &primary),
                 &source.id,
                 &primary,
             )
@@ -90,13 +92,13 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     reply(context, &id, global).await
 }
 
-async fn require_free(context: &Context<'_>, name: &str) -> Result<()> {
+async fn require_free(context: &RequestContext<'_>, name: &str) -> Result<()> {
     named(context, name).await?.map_or(Ok(()), |_| {
         Err(RdsError::GlobalClusterAlreadyExists(name.to_owned()))
     })
 }
 
-async fn source(context: &Context<'_>) -> Result<Option<Stored<Cluster>>> {
+async fn source(context: &RequestContext<'_>) -> Result<Option<StoredRecord<Cluster>>> {
     let Some(name) = context.params.text("SourceDBClusterIdentifier") else {
         return Ok(None);
     };
@@ -117,11 +119,11 @@ async fn source(context: &Context<'_>) -> Result<Option<Stored<Cluster>>> {
         return refused(NO_MANAGED_PASSWORD);
     }
     let view = context.catalog().view();
-    let side = Side::Cluster(stored.clone());
+    let side = BlueGreenSide::Cluster(stored.clone());
     if side.is_replica()
         || side.has_other_followers(view)?
         || !view
-            .lookup(side.resource_id(), |_: &Deployment| true)?
+            .lookup(side.resource_id(), |_: &BlueGreenDeployment| true)?
             .is_empty()
     {
         return Err(RdsError::InvalidClusterState(format!(
@@ -133,7 +135,7 @@ async fn source(context: &Context<'_>) -> Result<Option<Stored<Cluster>>> {
 }
 
 /// The settings of a global cluster without a source.
-async fn settings(context: &Context<'_>) -> Result<ClusterSettings> {
+async fn settings(context: &RequestContext<'_>) -> Result<ClusterSettings> {
     let params = &context.params;
     let Some(requested) = params.text("Engine") else {
         return invalid(
@@ -145,11 +147,11 @@ async fn settings(context: &Context<'_>) -> Result<ClusterSettings> {
             "Invalid DB engine for a global cluster: {requested}"
         ));
     };
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let engine_version = engines.resolve(context, engine, params.text("EngineVersion"))?;
     let database = params.text("DatabaseName");
     database
-        .map(|name| check::db_name(Program::of_version(&engine_version), name))
+        .map(|name| validation::db_name(EngineProgram::of_version(&engine_version), name))
         .transpose()?;
     Ok(ClusterSettings {
         engine: engine.name().to_owned(),
@@ -177,7 +179,7 @@ pub(super) fn require_settled(global: &GlobalCluster) -> Result<()> {
 
 /// Changes the request's global cluster in the primary's (home) region, which owns the record.
 pub(super) async fn change(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     edit: impl Fn(&mut GlobalCluster) -> Result<()>,
 ) -> Reply {
     let id = find(context).await?.id;
@@ -189,7 +191,7 @@ pub(super) async fn change(
     reply(context, &id, changed).await
 }
 
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let present = find(context).await?.record.name;
     let name =
@@ -197,7 +199,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     if let Some(name) = &name {
         require_free(context, name).await?;
     }
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     change(context, |global| {
         if let Some(requested) = params.text("EngineVersion")
             && requested != global.engine_version
@@ -216,8 +218,8 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 /// The engine version that a global cluster reports after a request for the version `requested`. Only a global cluster without
 /// members has a version of its own.
 fn next_version(
-    context: &Context<'_>,
-    engines: &Engines,
+    context: &RequestContext<'_>,
+    engines: &AvailableEngines,
     global: &GlobalCluster,
     requested: &str,
 ) -> Result<String> {
@@ -240,7 +242,7 @@ fn next_version(
     }
 }
 
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     change(context, |global| {
         if global.deletion_protection {
             return refused(PROTECTED);
@@ -260,9 +262,9 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 
 /// Applies the edit, if any, to a global cluster's tags, and returns them.
 pub(crate) async fn edit_tags(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
-    edit: crate::tags::Edit<'_>,
+    edit: crate::tags::TagEdit<'_>,
 ) -> Result<Vec<Tag>> {
     let stored = named(context, name)
         .await?
@@ -276,6 +278,6 @@ pub(crate) async fn edit_tags(
             check_tag_count(&global.tags).map_err(RdsError::from)
         })
         .await?;
-    copies(context).spread(&stored.id).await?;
+    copies(context).sync_with_regions(&stored.id).await?;
     Ok(changed.tags)
 }

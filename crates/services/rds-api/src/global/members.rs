@@ -2,18 +2,20 @@
 //! `RemoveFromGlobalCluster`.
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_control::{Stored, Txn, retry};
-use quorate_rds::clusters::model::{Cluster, ClusterFollowing, Membership};
-use quorate_rds::clusters::records;
-use quorate_rds::global::{GlobalCluster, GlobalMember, leave, member_of};
+use quorate_control::{StoredRecord, Txn, retry};
+use quorate_rds::clusters::model::{Cluster, CrossRegionClusterSource, GlobalMembership};
+use quorate_rds::clusters::transitions;
+use quorate_rds::global::{GlobalCluster, GlobalClusterMember, leave, member_of};
 use quorate_rds::offerings::matches_version;
 
 use super::describe::{copies, find, region_of, reply};
 use super::lifecycle::{change, require_settled};
 use crate::clusters::cluster::create::{check_free, insert, intent, settings};
-use crate::clusters::restore::far_replica;
-use crate::far::Far;
-use crate::{Context, RdsError, Reply, Result, identifier, invalid, migration, refused};
+use crate::clusters::restore::cross_region_replica;
+use crate::cross_region::CrossRegionResource;
+use crate::{
+    RdsError, Reply, RequestContext, Result, identifier, invalid, refused, restore_upgrade,
+};
 
 /// The most clusters in a global cluster. As at AWS: a primary and ten secondaries.
 const MEMBERS_MAX: usize = 11;
@@ -30,12 +32,12 @@ pub(crate) fn require_no_member(cluster: &Cluster) -> Result<()> {
 }
 
 pub(super) fn membership(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     id: &str,
     global: &GlobalCluster,
     cluster: &Cluster,
-) -> Result<Membership> {
-    Ok(Membership {
+) -> Result<GlobalMembership> {
+    Ok(GlobalMembership {
         global: id.to_owned(),
         name: global.name.clone(),
         history: global.history.clone(),
@@ -55,7 +57,7 @@ pub(super) fn enroll(global: &mut GlobalCluster, region: &RegionName, name: &str
     }
     global.members.insert(
         region.clone(),
-        GlobalMember {
+        GlobalClusterMember {
             name: name.to_owned(),
             joined_at: UnixMillis::now(),
             gateways: Vec::new(),
@@ -83,13 +85,13 @@ fn mismatch<T>(global: &GlobalCluster, setting: &str, own: &str) -> Result<T> {
     ))
 }
 
-pub(crate) async fn create_member(context: &Context<'_>) -> Reply {
+pub(crate) async fn create_member(context: &RequestContext<'_>) -> Reply {
     let here = &context.region.name;
     let name = identifier::new_id(&context.params, "DBClusterIdentifier")?;
-    let Stored {
+    let StoredRecord {
         id, record: read, ..
     } = find(context).await?;
-    migration::require_switchovers(context).await?;
+    restore_upgrade::require_switchovers(context).await?;
     check_free(context, &name).await?;
     check_vacancy(&read, here)?;
     if context.params.flag("ManageMasterUserPassword")? {
@@ -144,11 +146,11 @@ pub(crate) async fn create_member(context: &Context<'_>) -> Reply {
     {
         copies.change(&id, |global| strike(global, here)).await?;
     }
-    copies.spread(&id).await?;
+    copies.sync_with_regions(&id).await?;
     created
 }
 
-async fn primary(context: &Context<'_>, global: &GlobalCluster) -> Result<Cluster> {
+async fn primary(context: &RequestContext<'_>, global: &GlobalCluster) -> Result<Cluster> {
     let (mut settings, _) = settings(
         context,
         Some(
@@ -171,9 +173,9 @@ async fn primary(context: &Context<'_>, global: &GlobalCluster) -> Result<Cluste
 }
 
 async fn secondary(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     global: &GlobalCluster,
-) -> Result<(Cluster, Option<ClusterFollowing>)> {
+) -> Result<(Cluster, Option<CrossRegionClusterSource>)> {
     for (parameter, words) in [
         ("MasterUsername", "user name"),
         ("MasterUserPassword", "password"),
@@ -188,13 +190,13 @@ async fn secondary(
     let arn = global
         .member_arn(context.account, &global.home)
         .unwrap_or_default();
-    let far = Far::of(context, "cluster:", &arn).ok_or_else(|| {
+    let far = CrossRegionResource::of(context, "cluster:", &arn).ok_or_else(|| {
         RdsError::InvalidGlobalClusterState(format!(
             "Global cluster {} has no primary. Fail over to a secondary first.",
             global.name
         ))
     })?;
-    let (cluster, following) = far_replica(context, context.tags()?, &arn, far).await?;
+    let (cluster, following) = cross_region_replica(context, context.tags()?, &arn, far).await?;
     Ok((cluster, Some(following)))
 }
 
@@ -208,9 +210,9 @@ fn strike(global: &mut GlobalCluster, region: &RegionName) -> Result<()> {
     Ok(())
 }
 
-pub(crate) async fn remove(context: &Context<'_>) -> Reply {
+pub(crate) async fn remove(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required("DbClusterIdentifier")?;
-    let Stored {
+    let StoredRecord {
         id, record: read, ..
     } = find(context).await?;
     let Some(region) = region_of(context, &read, name) else {
@@ -230,7 +232,7 @@ pub(crate) async fn remove(context: &Context<'_>) -> Reply {
                 let mut cluster = stored.record.clone();
                 leave(&mut cluster);
                 context
-                    .commit(records::change(&stored, &cluster))
+                    .commit(transitions::change(&stored, &cluster))
                     .await
                     .map(drop)
             })

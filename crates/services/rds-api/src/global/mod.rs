@@ -3,9 +3,9 @@
 mod describe;
 mod lifecycle;
 mod members;
-mod switch;
+mod switchover;
 
 pub(crate) use describe::describe;
 pub(crate) use lifecycle::{create, delete, edit_tags, modify};
 pub(crate) use members::{create_member, remove, require_no_member};
-pub(crate) use switch::switch;
+pub(crate) use switchover::switch;

@@ -2,31 +2,31 @@
 
 use quorate_base::{UnixMillis, ZoneName};
 use quorate_control::{Endpoint, Txn, retry};
-use quorate_rds::clusters::model::MemberName;
+use quorate_rds::clusters::model::MemberNameRecord;
 use quorate_rds::clusters::multi_az::endpoints;
-use quorate_rds::clusters::records::{member_endpoint_id, protocol_of};
+use quorate_rds::clusters::transitions::{member_endpoint_id, protocol_of};
 use quorate_rds::decide::upgrade::default_group;
 use quorate_rds::model::{
-    Instance, ParameterGroup, PasswordVerifier, Settings, StorageState, Tag, cluster_named,
+    Instance, InstanceSettings, ParameterGroup, PasswordVerifier, StorageState, Tag, cluster_named,
 };
-use quorate_rds::offerings::{ApiEngine, Program, is_stand_in};
-use quorate_wire::query::Params;
+use quorate_rds::offerings::{ApiEngine, EngineProgram, is_stand_in};
+use quorate_wire::query::QueryParams;
 
 use crate::clusters::multi_az;
 use crate::clusters::parameter_group::{for_version, named};
-use crate::engines::Engines;
-use crate::instance::fleet::Fleet;
-use crate::instance::storage::{Storage, StorageType, check_threshold};
-use crate::instance::{check, shape, tokens, window};
-use crate::master_secret::NewSecret;
+use crate::engines::AvailableEngines;
+use crate::instance::inventory::DatabaseInventory;
+use crate::instance::storage::{StorageSettings, StorageType, check_threshold};
+use crate::instance::{iam_auth, time_windows, validation, xml};
+use crate::master_secret::NewMasterSecret;
 use crate::parameter_group::{self};
 use crate::{
-    Context, RdsError, Reply, Result, identifier, option_group, ports, recorded, refused,
-    subnet_group,
+    RdsError, Reply, RequestContext, Result, identifier, option_group, ports, refused,
+    stored_options, subnet_group,
 };
 
 /// `CreateDBInstance`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let id = context.record_id(identifier::new_id(params, "DBInstanceIdentifier")?);
     let tags = context.tags()?;
@@ -35,13 +35,13 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         storage: StorageState::of_new(),
         ..intent(context, &id, settings, tags, None).await?
     };
-    let with_secret = || NewSecret::insert(secret.as_ref(), Txn::new());
+    let with_secret = || NewMasterSecret::insert(secret.as_ref(), Txn::new());
     retry(|| insert(context, &id, &instance, with_secret())).await
 }
 
 /// Reads all instances and clusters, and refuses an identifier that is already in use.
-async fn fleet_without(context: &Context<'_>, id: &str) -> Result<Fleet> {
-    let fleet = Fleet::read(context).await?;
+async fn fleet_without(context: &RequestContext<'_>, id: &str) -> Result<DatabaseInventory> {
+    let fleet = DatabaseInventory::read(context).await?;
     if fleet.is_taken(id) {
         return Err(RdsError::InstanceAlreadyExists);
     }
@@ -50,9 +50,9 @@ async fn fleet_without(context: &Context<'_>, id: &str) -> Result<Fleet> {
 
 /// The record of an instance that is to be made, with addresses reserved for its endpoints.
 pub(crate) async fn intent(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     id: &str,
-    settings: Settings,
+    settings: InstanceSettings,
     tags: Vec<Tag>,
     source: Option<String>,
 ) -> Result<Instance> {
@@ -71,7 +71,7 @@ pub(crate) async fn intent(
 
 /// Writes the instance with its endpoint, and describes it.
 pub(crate) async fn insert(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     id: &str,
     instance: &Instance,
     txn: Txn,
@@ -87,7 +87,9 @@ pub(crate) async fn insert(
     let endpoint = Endpoint::without_targets(instance.endpoint, protocol);
     let mut endpoints = endpoints(id, instance);
     endpoints.insert(member_endpoint_id(id), endpoint);
-    let mut txn = txn.insert(id, instance).require_absent::<MemberName>(id);
+    let mut txn = txn
+        .insert(id, instance)
+        .require_absent::<MemberNameRecord>(id);
     for (endpoint_id, endpoint) in &endpoints {
         txn = txn.insert(endpoint_id, endpoint);
     }
@@ -100,11 +102,15 @@ pub(crate) async fn insert(
     let txn = ports::claim_new(context, txn, addresses).await?;
     context.commit(txn).await?;
     let fleet = fleet.with(id, instance.clone());
-    Ok(vec![shape::db_instance(context, &fleet, id, instance)])
+    Ok(vec![xml::db_instance(context, &fleet, id, instance)])
 }
 
 /// Rewrites the records of the groups that the settings refer to, unchanged, so that a concurrent deletion of a group conflicts.
-async fn hold_groups(context: &Context<'_>, txn: Txn, settings: &Settings) -> Result<Txn> {
+async fn hold_groups(
+    context: &RequestContext<'_>,
+    txn: Txn,
+    settings: &InstanceSettings,
+) -> Result<Txn> {
     let (_, _, subnets) = subnet_group::find(context, &settings.subnet_group).await?;
     let txn = option_group::hold(context, txn, settings.option_group.as_ref()).await?;
     hold_parameter_group(context, txn.hold(&subnets), &settings.parameter_group).await
@@ -112,7 +118,7 @@ async fn hold_groups(context: &Context<'_>, txn: Txn, settings: &Settings) -> Re
 
 /// Rewrites the parameter group of an instance or Multi-AZ DB cluster unchanged, so that its concurrent deletion conflicts.
 pub(crate) async fn hold_parameter_group(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     txn: Txn,
     name: &str,
 ) -> Result<Txn> {
@@ -125,7 +131,7 @@ pub(crate) async fn hold_parameter_group(
 
 /// The name under which a parameter group is kept, if it fits an instance or Multi-AZ DB cluster of this engine and version.
 pub(crate) async fn parameter_group_for(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
     engine: &str,
     version: &str,
@@ -138,19 +144,21 @@ pub(crate) async fn parameter_group_for(
 }
 
 /// Reads and validates all settings in a request for a new instance.
-async fn settings(context: &Context<'_>) -> Result<(Settings, Option<NewSecret>)> {
+async fn settings(
+    context: &RequestContext<'_>,
+) -> Result<(InstanceSettings, Option<NewMasterSecret>)> {
     let params = &context.params;
-    let engine = check::engine(params.required("Engine")?)?;
+    let engine = validation::engine(params.required("Engine")?)?;
     let name = engine.name();
     params.required("DBInstanceClass")?;
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let (engine_version, version_asked) = version(context, &engines, engine).await?;
-    let program = Program::of_version(&engine_version);
-    check::license(params, &engine_version)?;
+    let program = EngineProgram::of_version(&engine_version);
+    validation::license(params, &engine_version)?;
     let master = master(context, program, context.secret_kind())?;
     let db_name = params.text("DBName");
     db_name
-        .map(|name| check::db_name(program, name))
+        .map(|name| validation::db_name(program, name))
         .transpose()?;
     let storage = storage(params)?;
     let place = place(context, &engines, &engine_version).await?;
@@ -158,8 +166,8 @@ async fn settings(context: &Context<'_>) -> Result<(Settings, Option<NewSecret>)
     let group = params.text_or("DBParameterGroupName", &default_group);
     let parameter_group = parameter_group_for(context, group, name, &engine_version).await?;
     let option_group = option_group::requested(context, name, &engine_version, None).await?;
-    tokens::check(context, &engine_version).await?;
-    let mut settings = Settings {
+    iam_auth::check(context, &engine_version).await?;
+    let mut settings = InstanceSettings {
         has_later_defaults: true,
         engine: name.to_owned(),
         version_asked,
@@ -177,15 +185,15 @@ async fn settings(context: &Context<'_>) -> Result<(Settings, Option<NewSecret>)
         parameter_group,
         option_group,
         subnet_group: place.subnet_group,
-        port_asked: check::port(params, "Port")?.unwrap_or(program.port_default()),
+        port_asked: validation::port(params, "Port")?.unwrap_or(program.port_default()),
         master_secret: master.secret.as_ref().map(|secret| secret.id.clone()),
-        ..Settings::default()
+        ..InstanceSettings::default()
     };
     context
         .instance_members()
         .create(&context.request, &mut settings)?;
-    window::change(context, &mut settings)?;
-    recorded::change(context, name, &mut settings.recorded)?;
+    time_windows::change(context, &mut settings)?;
+    stored_options::change(context, name, &mut settings.recorded)?;
     Ok((settings, master.secret))
 }
 
@@ -194,8 +202,8 @@ async fn settings(context: &Context<'_>) -> Result<(Settings, Option<NewSecret>)
 /// AWS's patch level of MySQL is often newer than the hosts'. An older MySQL is closer to it than MariaDB is, so MariaDB stands in
 /// only where no MySQL of the series can serve the request.
 async fn version(
-    context: &Context<'_>,
-    engines: &Engines,
+    context: &RequestContext<'_>,
+    engines: &AvailableEngines,
     engine: ApiEngine,
 ) -> Result<(String, Option<String>)> {
     let requested = context.params.text("EngineVersion");
@@ -206,7 +214,7 @@ async fn version(
             // Ignore why this MySQL version cannot serve the request. The reason either does not apply to the MariaDB fallback, or
             // is reported for MariaDB later.
             let serves = place(context, engines, own).await.is_ok()
-                && tokens::check(context, own).await.is_ok()
+                && iam_auth::check(context, own).await.is_ok()
                 && option_group::requested(context, engine.name(), own, None)
                     .await
                     .is_ok();
@@ -219,21 +227,25 @@ async fn version(
 }
 
 /// A new instance's placement: subnet group, Multi-AZ and zone.
-struct Place {
+struct InstancePlacement {
     subnet_group: String,
     multi_az: bool,
     zone: Option<ZoneName>,
 }
 
 /// Chooses a new instance's placement, and checks that its zones, its subnet group and the hosts are compatible.
-async fn place(context: &Context<'_>, engines: &Engines, engine_version: &str) -> Result<Place> {
+async fn place(
+    context: &RequestContext<'_>,
+    engines: &AvailableEngines,
+    engine_version: &str,
+) -> Result<InstancePlacement> {
     let params = &context.params;
     let group_name = params.text_or("DBSubnetGroupName", subnet_group::DEFAULT_GROUP);
     let (subnet_group, group, _) = subnet_group::find(context, group_name).await?;
     let multi_az = params.flag("MultiAZ")?;
     let zone = params
         .text("AvailabilityZone")
-        .map(|text| check::zone(context, &group, text))
+        .map(|text| validation::zone(context, &group, text))
         .transpose()?;
     if multi_az && zone.is_some() {
         return refused(
@@ -241,7 +253,7 @@ async fn place(context: &Context<'_>, engines: &Engines, engine_version: &str) -
         );
     }
     engines.check_capacity(context, engine_version, zone.as_ref(), multi_az)?;
-    Ok(Place {
+    Ok(InstancePlacement {
         subnet_group,
         multi_az,
         zone,
@@ -249,53 +261,57 @@ async fn place(context: &Context<'_>, engines: &Engines, engine_version: &str) -
 }
 
 /// The master user of a new instance or cluster.
-pub(crate) struct Master {
+pub(crate) struct MasterUser {
     pub(crate) username: String,
     pub(crate) verifier: PasswordVerifier,
     /// The master password's secret, if RDS manages it.
-    pub(crate) secret: Option<NewSecret>,
+    pub(crate) secret: Option<NewMasterSecret>,
 }
 
 /// Reads and validates the master user's name and password for a new instance or cluster. `kind` is `db` or `cluster`.
-pub(crate) fn master(context: &Context<'_>, program: Program, kind: &str) -> Result<Master> {
+pub(crate) fn master(
+    context: &RequestContext<'_>,
+    program: EngineProgram,
+    kind: &str,
+) -> Result<MasterUser> {
     let params = &context.params;
     let username = given(params, "MasterUsername")?;
-    check::master_username(program, username)?;
-    let secret = NewSecret::requested(context, kind, username)?;
+    validation::master_username(program, username)?;
+    let secret = NewMasterSecret::requested(context, kind, username)?;
     let verifier = if let Some(secret) = &secret {
         secret.verifier(program)
     } else {
         let password = given(params, "MasterUserPassword")?;
-        check::password(password)?;
+        validation::password(password)?;
         program.verifier(password)
     };
-    Ok(Master {
+    Ok(MasterUser {
         username: username.to_owned(),
         verifier,
         secret,
     })
 }
 
-fn storage(params: &Params<'_>) -> Result<Storage> {
-    let iops = check::iops(params)?;
+fn storage(params: &QueryParams<'_>) -> Result<StorageSettings> {
+    let iops = validation::iops(params)?;
     let kind = match params.text("StorageType") {
         Some(text) => StorageType::parse(text)?,
         None if iops.is_some() => StorageType::Io1,
         None => StorageType::Gp2,
     };
     given(params, "AllocatedStorage")?;
-    let storage = Storage {
+    let storage = StorageSettings {
         kind,
-        size_gib: check::amount(params, "AllocatedStorage")?.unwrap_or_default(),
+        size_gib: validation::amount(params, "AllocatedStorage")?.unwrap_or_default(),
         iops,
-        size_max_gib: check::amount(params, "MaxAllocatedStorage")?,
+        size_max_gib: validation::amount(params, "MaxAllocatedStorage")?,
     };
     check_threshold(storage.size_gib, storage.size_max_gib)?;
     storage.checked()
 }
 
 /// Reads a request parameter that is optional in AWS's service model, but required for this engine.
-fn given<'a>(params: &Params<'a>, name: &str) -> Result<&'a str> {
+fn given<'a>(params: &QueryParams<'a>, name: &str) -> Result<&'a str> {
     params.text(name).ok_or_else(|| {
         RdsError::InvalidValue(format!(
             "The parameter {name} must be provided and must not be blank."

@@ -1,39 +1,41 @@
 //! `DeleteDBInstance`.
 
-use quorate_control::{Stored, Txn, retry};
-use quorate_rds::model::{Desired, Instance, InstanceBackup, KeyLock, Retained, Status};
+use quorate_control::{StoredRecord, Txn, retry};
+use quorate_rds::model::{
+    DesiredState, Instance, InstanceBackup, InstanceStatus, KmsKeyLock, RetainedBackup,
+};
 
-use crate::instance::fleet::Fleet;
+use crate::instance::inventory::DatabaseInventory;
 use crate::instance::lifecycle::write;
-use crate::{Context, RdsError, Reply, Result, refused, snapshot};
+use crate::{RdsError, Reply, RequestContext, Result, refused, snapshot};
 
 /// `DeleteDBInstance`. An instance with a final snapshot is deleted once that is taken, and one with a new read replica
 /// once that has its data.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     const SNAPSHOT: &str = "FinalDBSnapshotIdentifier";
     let params = &context.params;
     let name = params.required("DBInstanceIdentifier")?;
     let skips = params.flag("SkipFinalSnapshot")?;
     let requested = params.text(SNAPSHOT);
     retry(|| async {
-        let fleet = Fleet::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
         let stored = fleet.find(context, name)?.clone();
         check(&stored, skips, requested)?;
         fleet.require_no_cluster_follows(&stored)?;
         let mut instance = stored.record.clone();
-        instance.status = Status::Deleting;
+        instance.status = InstanceStatus::Deleting;
         instance.order = None;
         let txn = if let Some(snapshot) = requested {
             let (id, _, txn) =
                 snapshot::intent(context, &stored, (SNAPSHOT, snapshot), &[]).await?;
             instance.final_snapshot = Some(id);
             // The engine must run to take the final snapshot.
-            instance.desired = Desired::Running;
+            instance.desired = DesiredState::Running;
             txn
         } else {
             let mut replicas = fleet.instances.indexed(&stored.id);
             if !replicas.any(|it| it.record.copies_from(&stored.id)) {
-                instance.desired = Desired::Deleted;
+                instance.desired = DesiredState::Deleted;
             }
             Txn::new()
         };
@@ -44,7 +46,11 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 }
 
 /// Adds to `txn` whether a deleted instance's automated backups are retained or deleted, as the request says.
-async fn retain_backups(context: &Context<'_>, stored: &Stored<Instance>, txn: Txn) -> Result<Txn> {
+async fn retain_backups(
+    context: &RequestContext<'_>,
+    stored: &StoredRecord<Instance>,
+    txn: Txn,
+) -> Result<Txn> {
     let goes = context
         .params
         .boolean("DeleteAutomatedBackups")?
@@ -56,7 +62,7 @@ async fn retain_backups(context: &Context<'_>, stored: &Stored<Instance>, txn: T
     else {
         return Ok(txn);
     };
-    let retained = (!goes).then(|| Retained {
+    let retained = (!goes).then(|| RetainedBackup {
         region: None,
         instance: stored.id.clone(),
         created_at: instance.created_at,
@@ -72,10 +78,14 @@ async fn retain_backups(context: &Context<'_>, stored: &Stored<Instance>, txn: T
     Ok(txn.replace(&backup, &record))
 }
 
-pub(crate) fn check(stored: &Stored<Instance>, skips: bool, snapshot: Option<&str>) -> Result<()> {
+pub(crate) fn check(
+    stored: &StoredRecord<Instance>,
+    skips: bool,
+    snapshot: Option<&str>,
+) -> Result<()> {
     let instance = &stored.record;
-    if instance.status == Status::Deleting
-        || instance.desired == Desired::Deleted
+    if instance.status == InstanceStatus::Deleting
+        || instance.desired == DesiredState::Deleted
         || instance.final_snapshot.is_some()
     {
         return Err(RdsError::InvalidInstanceState(format!(
@@ -95,7 +105,7 @@ pub(crate) fn check(stored: &Stored<Instance>, skips: bool, snapshot: Option<&st
                 "FinalDBSnapshotIdentifier can not be specified when deleting a replica instance",
             );
         }
-        Some(_) if !instance.topology.is_serving() || instance.status == Status::Failed => {
+        Some(_) if !instance.topology.is_serving() || instance.status == InstanceStatus::Failed => {
             return Err(RdsError::InvalidInstanceState(format!(
                 "Instance {} is in {} state: a final snapshot cannot be taken.",
                 stored.id, instance.status
@@ -108,7 +118,7 @@ pub(crate) fn check(stored: &Stored<Instance>, skips: bool, snapshot: Option<&st
         }
         _ => {}
     }
-    if instance.settings.deletion_protection && KeyLock::keeps_protection(instance.key_lock) {
+    if instance.settings.deletion_protection && KmsKeyLock::keeps_protection(instance.key_lock) {
         return refused(
             "Cannot delete protected DB Instance, please disable deletion protection and try again.",
         );

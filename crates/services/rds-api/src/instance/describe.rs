@@ -5,14 +5,14 @@ use std::borrow::Cow;
 use quorate_rds::model::Instance;
 use quorate_wire::page::PageRequest;
 
-use crate::backup::Backups;
+use crate::backup::InstanceBackupRecords;
 use crate::clusters::cluster;
 use crate::clusters::member::{as_instance, with_membership};
 use crate::clusters::multi_az;
-use crate::filter::Filters;
-use crate::instance::fleet::{Fleet, id_of};
-use crate::instance::shape;
-use crate::{Context, RdsError, Reply};
+use crate::filter::DescribeFilters;
+use crate::instance::inventory::{DatabaseInventory, id_of};
+use crate::instance::xml;
+use crate::{RdsError, Reply, RequestContext};
 
 const FILTERS: [&str; 5] = [
     "db-cluster-id",
@@ -23,11 +23,11 @@ const FILTERS: [&str; 5] = [
 ];
 
 /// `DescribeDBInstances`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
-    let filters = Filters::read(&context.params, &FILTERS)?;
-    let fleet = Fleet::read(context).await?;
-    let backups = Backups::seen(context)?;
+    let filters = DescribeFilters::read(&context.params, &FILTERS)?;
+    let fleet = DatabaseInventory::read(context).await?;
+    let backups = InstanceBackupRecords::from_view(context)?;
     let mut listed = all(&fleet);
     if let Some(name) = context.params.text("DBInstanceIdentifier") {
         let id = id_of(context, name);
@@ -48,7 +48,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     });
     let page = page.cut(listed, |instance| instance.id.to_owned());
     Ok(page.into_result("DBInstances", |instance| {
-        let element = shape::db_instance(context, &fleet, instance.id, &instance.record);
+        let element = xml::db_instance(context, &fleet, instance.id, &instance.record);
         match instance.member {
             Some((cluster, tier)) => with_membership(element, cluster, tier),
             None => {
@@ -80,7 +80,7 @@ impl InstanceView<'_> {
     }
 }
 
-fn all(fleet: &Fleet) -> Vec<InstanceView<'_>> {
+fn all(fleet: &DatabaseInventory) -> Vec<InstanceView<'_>> {
     let of_their_own = fleet
         .instances
         .iter()

@@ -1,21 +1,21 @@
 //! `RebootDBInstance`, `StopDBInstance`, `StartDBInstance` and `PromoteReadReplica`. Each records a status and a request, which the
 //! controller carries out.
 
-use quorate_control::{Stored, Txn, retry};
-use quorate_rds::model::{Desired, Instance, Order, Status};
-use quorate_wire::members::Holder;
+use quorate_control::{StoredRecord, Txn, retry};
+use quorate_rds::model::{DesiredState, Instance, InstanceOperation, InstanceStatus};
+use quorate_wire::parameters::ParameterRecord;
 
-use crate::backup::Backups;
-use crate::instance::fleet::Fleet;
-use crate::instance::{shape, window};
-use crate::members::INSTANCES;
-use crate::{Context, RdsError, Reply, Result, recorded, refused, snapshot};
+use crate::backup::InstanceBackupRecords;
+use crate::instance::inventory::DatabaseInventory;
+use crate::instance::{time_windows, xml};
+use crate::request_params::INSTANCES;
+use crate::{RdsError, Reply, RequestContext, Result, refused, snapshot, stored_options};
 
 /// The default backup retention of a promoted replica.
 const RETENTION_DAYS_PROMOTED: u32 = 1;
 
 /// `RebootDBInstance`.
-pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
+pub(crate) async fn reboot(context: &RequestContext<'_>) -> Reply {
     let failover = context.params.flag("ForceFailover")?;
     change(context, |_, stored| {
         let mut instance = stored.record.clone();
@@ -31,26 +31,26 @@ pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
             ));
         }
         instance.order = Some(if failover {
-            Order::RebootWithFailover
+            InstanceOperation::RebootWithFailover
         } else {
-            Order::Reboot
+            InstanceOperation::Reboot
         });
-        instance.status = Status::Rebooting;
+        instance.status = InstanceStatus::Rebooting;
         Ok(instance)
     })
     .await
 }
 
 /// `StopDBInstance`.
-pub(crate) async fn stop(context: &Context<'_>) -> Reply {
+pub(crate) async fn stop(context: &RequestContext<'_>) -> Reply {
     const SNAPSHOT: &str = "DBSnapshotIdentifier";
     let name = context.params.required("DBInstanceIdentifier")?;
     let requested = context.params.text(SNAPSHOT);
     retry(|| async {
-        let fleet = Fleet::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
         let stored = fleet.find(context, name)?.clone();
         let mut instance = stoppable(&fleet, &stored)?;
-        instance.status = Status::Stopping;
+        instance.status = InstanceStatus::Stopping;
         if context.params.flag("DetachFromDBCapacityReservation")? {
             instance
                 .settings
@@ -64,7 +64,7 @@ pub(crate) async fn stop(context: &Context<'_>) -> Reply {
             instance.final_snapshot = Some(id);
             txn
         } else {
-            instance.desired = Desired::Stopped;
+            instance.desired = DesiredState::Stopped;
             Txn::new()
         };
         write(context, fleet, &stored, &instance, txn).await
@@ -73,7 +73,7 @@ pub(crate) async fn stop(context: &Context<'_>) -> Reply {
 }
 
 /// Checks that the DB instance may be stopped, and returns a copy of its record.
-fn stoppable(fleet: &Fleet, stored: &Stored<Instance>) -> Result<Instance> {
+fn stoppable(fleet: &DatabaseInventory, stored: &StoredRecord<Instance>) -> Result<Instance> {
     require_available(stored)?;
     if stored.record.source.is_some() {
         return Err(RdsError::InvalidInstanceState(String::from(
@@ -89,10 +89,10 @@ fn stoppable(fleet: &Fleet, stored: &Stored<Instance>) -> Result<Instance> {
 }
 
 /// `StartDBInstance`.
-pub(crate) async fn start(context: &Context<'_>) -> Reply {
+pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
     change(context, |_, stored| {
         let mut instance = stored.record.clone();
-        if instance.status != Status::Stopped {
+        if instance.status != InstanceStatus::Stopped {
             return Err(RdsError::InvalidInstanceState(format!(
                 "Instance {} is not in stopped state.",
                 stored.id
@@ -100,15 +100,15 @@ pub(crate) async fn start(context: &Context<'_>) -> Reply {
         }
         INSTANCES.set(&context.request, &mut instance.settings)?;
         context.require_key(&instance.settings.recorded)?;
-        instance.desired = Desired::Running;
-        instance.status = Status::Starting;
+        instance.desired = DesiredState::Running;
+        instance.status = InstanceStatus::Starting;
         Ok(instance)
     })
     .await
 }
 
 /// `PromoteReadReplica`.
-pub(crate) async fn promote(context: &Context<'_>) -> Reply {
+pub(crate) async fn promote(context: &RequestContext<'_>) -> Reply {
     change(context, |_, stored| {
         let mut instance = stored.record.clone();
         if instance.source.is_none() {
@@ -118,35 +118,38 @@ pub(crate) async fn promote(context: &Context<'_>) -> Reply {
         }
         // A read replica may be promoted even while it waits for its source's major upgrade. Its source may be gone, and its own
         // data is intact.
-        let waits = instance.status == Status::Upgrading
+        let waits = instance.status == InstanceStatus::Upgrading
             && instance.upgrade.is_some()
             && instance.program().traits().replicates_pages;
         if !waits {
             require_available(stored)?;
         }
         let settings = &mut instance.settings;
-        window::change(context, settings)?;
+        time_windows::change(context, settings)?;
         settings.backup_retention_days = RETENTION_DAYS_PROMOTED;
         INSTANCES.set(&context.request, settings)?;
-        recorded::change(context, &settings.engine, &mut settings.recorded)?;
-        instance.order = Some(Order::Promote);
-        instance.status = Status::Modifying;
+        stored_options::change(context, &settings.engine, &mut settings.recorded)?;
+        instance.order = Some(InstanceOperation::Promote);
+        instance.status = InstanceStatus::Modifying;
         Ok(instance)
     })
     .await
 }
 
 /// Whether an instance can be rebooted or modified. That includes one that is full or does not start, as a change may fix it.
-pub(crate) fn takes_changes(status: Status) -> bool {
+pub(crate) fn takes_changes(status: InstanceStatus) -> bool {
     matches!(
         status,
-        Status::Available | Status::StorageFull | Status::IncompatibleParameters | Status::Failed
+        InstanceStatus::Available
+            | InstanceStatus::StorageFull
+            | InstanceStatus::IncompatibleParameters
+            | InstanceStatus::Failed
     )
 }
 
 /// Refuses an instance that has an operation in progress.
-pub(crate) fn require_available(stored: &Stored<Instance>) -> Result<()> {
-    if stored.record.status == Status::Available {
+pub(crate) fn require_available(stored: &StoredRecord<Instance>) -> Result<()> {
+    if stored.record.status == InstanceStatus::Available {
         return Ok(());
     }
     Err(RdsError::InvalidInstanceState(format!(
@@ -157,12 +160,12 @@ pub(crate) fn require_available(stored: &Stored<Instance>) -> Result<()> {
 
 /// Reads the instance that the request names, applies `decide`, commits the result and describes it.
 pub(crate) async fn change(
-    context: &Context<'_>,
-    decide: impl Fn(&Fleet, &Stored<Instance>) -> Result<Instance> + Sync,
+    context: &RequestContext<'_>,
+    decide: impl Fn(&DatabaseInventory, &StoredRecord<Instance>) -> Result<Instance> + Sync,
 ) -> Reply {
     let name = context.params.required("DBInstanceIdentifier")?;
     retry(|| async {
-        let fleet = Fleet::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
         let stored = fleet.find(context, name)?.clone();
         let instance = decide(&fleet, &stored)?;
         write(context, fleet, &stored, &instance, Txn::new()).await
@@ -172,16 +175,17 @@ pub(crate) async fn change(
 
 /// Commits an instance's changed record together with `txn`, and describes it.
 pub(super) async fn write(
-    context: &Context<'_>,
-    fleet: Fleet,
-    stored: &Stored<Instance>,
+    context: &RequestContext<'_>,
+    fleet: DatabaseInventory,
+    stored: &StoredRecord<Instance>,
     instance: &Instance,
     txn: Txn,
 ) -> Reply {
-    let latest = Backups::seen(context)?.latest(&instance.resource_id, &instance.settings);
+    let latest = InstanceBackupRecords::from_view(context)?
+        .latest(&instance.resource_id, &instance.settings);
     let txn = txn.replace(stored, instance);
     context.commit(txn).await?;
     let fleet = fleet.with(&stored.id, instance.clone());
-    let view = shape::db_instance(context, &fleet, &stored.id, instance);
+    let view = xml::db_instance(context, &fleet, &stored.id, instance);
     Ok(vec![view.field_if("LatestRestorableTime", latest)])
 }

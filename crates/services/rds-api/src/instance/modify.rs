@@ -1,42 +1,42 @@
 //! `ModifyDBInstance`: reads and validates the request. The `plan` module decides which changes apply at once.
 
-use quorate_control::{Stored, Txn, retry};
-use quorate_rds::clusters::model::MemberName;
-use quorate_rds::clusters::records::member_endpoint_id;
+use quorate_control::{StoredRecord, Txn, retry};
+use quorate_rds::clusters::model::MemberNameRecord;
+use quorate_rds::clusters::transitions::member_endpoint_id;
 use quorate_rds::model::Instance;
-use quorate_rds::offerings::{Program, is_downgrade, major_of, version_asked};
+use quorate_rds::offerings::{EngineProgram, is_downgrade, major_of, version_asked};
 
-use crate::engines::Engines;
+use crate::engines::AvailableEngines;
 use crate::instance::create::{hold_parameter_group, parameter_group_for};
-use crate::instance::fleet::Fleet;
+use crate::instance::inventory::DatabaseInventory;
 use crate::instance::lifecycle::{takes_changes, write};
-use crate::instance::plan::ModifyRequest;
-use crate::instance::{check, tokens, upgrade, window};
-use crate::master_secret::MasterChange;
+use crate::instance::modify_plan::ModifyInstanceRequest;
+use crate::instance::{iam_auth, time_windows, upgrade, validation};
+use crate::master_secret::MasterPasswordChange;
 use crate::{
-    Context, RdsError, Reply, Result, identifier, option_group, ports, recorded, refused,
-    subnet_group,
+    RdsError, Reply, RequestContext, Result, identifier, option_group, ports, refused,
+    stored_options, subnet_group,
 };
 
 /// `ModifyDBInstance`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = params.required("DBInstanceIdentifier")?;
-    let fleet = Fleet::read(context).await?;
+    let fleet = DatabaseInventory::read(context).await?;
     let instance = &fleet.find(context, name)?.record;
-    let program = Program::of_version(&instance.settings.engine_version);
+    let program = EngineProgram::of_version(&instance.settings.engine_version);
     let password = params.text("MasterUserPassword");
-    password.map(check::password).transpose()?;
+    password.map(validation::password).transpose()?;
     // Compute the password verifier only once, because each computation uses a new salt.
     let verifier = password.map(|password| program.verifier(password));
     let mut wanted = requested(context)?;
-    if let Some(port) = check::port(params, "DBPortNumber")? {
+    if let Some(port) = validation::port(params, "DBPortNumber")? {
         let present = instance.endpoint;
         let pending = instance.pending.endpoint;
         wanted.endpoint = Some(ports::other_port(context, present, pending, port)?);
     }
     retry(|| async {
-        let fleet = Fleet::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
         let stored = fleet.find(context, name)?.clone();
         let calls_off = wanted.multi_az == Some(false) && stored.record.awaits_standby();
         if !takes_changes(stored.record.status) && !calls_off {
@@ -46,21 +46,21 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         let settings = &stored.record.settings;
         let master = (context.secret_kind(), settings.master_username.as_str());
         let secret = settings.master_secret.as_ref();
-        let master = MasterChange::requested(context, secret, master, program).await?;
-        let mut wanted = ModifyRequest {
+        let master = MasterPasswordChange::requested(context, secret, master, program).await?;
+        let mut wanted = ModifyInstanceRequest {
             verifier: verifier.clone().or_else(|| master.verifier.clone()),
             master_secret: master.secret.clone(),
             ..wanted.clone()
         };
-        let txn = refer(context, &fleet, &stored, &mut wanted).await?;
+        let txn = resolve_references(context, &fleet, &stored, &mut wanted).await?;
         let txn = master.add_to(txn);
         let mut instance = stored.record.clone();
         let settings = &mut instance.settings;
         let pending = &mut instance.pending;
         let members = context.instance_members();
         members.modify(&context.request, settings, pending)?;
-        window::change(context, settings)?;
-        recorded::change(context, &settings.engine, &mut settings.recorded)?;
+        time_windows::change(context, settings)?;
+        stored_options::change(context, &settings.engine, &mut settings.recorded)?;
         wanted.plan(&stored, &mut instance)?;
         write(context, fleet, &stored, &instance, txn).await
     })
@@ -68,36 +68,36 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 }
 
 /// The request parameters that can be checked without the instance.
-fn requested(context: &Context<'_>) -> Result<ModifyRequest> {
+fn requested(context: &RequestContext<'_>) -> Result<ModifyInstanceRequest> {
     let params = &context.params;
     let new_id =
         identifier::other_id(params, "NewDBInstanceIdentifier")?.map(|id| context.record_id(id));
-    Ok(ModifyRequest {
+    Ok(ModifyInstanceRequest {
         apply_immediately: params.flag("ApplyImmediately")?,
-        allocated_storage_gib: check::amount(params, "AllocatedStorage")?,
+        allocated_storage_gib: validation::amount(params, "AllocatedStorage")?,
         storage_type: params.text("StorageType").map(str::to_owned),
-        iops: check::iops(params)?,
+        iops: validation::iops(params)?,
         names_retention: params.text("BackupRetentionPeriod").is_some(),
         names_certificate: params.text("CACertificateIdentifier").is_some(),
         names_throughput: params.text("StorageThroughput").is_some(),
-        max_allocated_storage_gib: check::amount(params, "MaxAllocatedStorage")?,
+        max_allocated_storage_gib: validation::amount(params, "MaxAllocatedStorage")?,
         multi_az: params.boolean("MultiAZ")?,
         engine_version: params.text("EngineVersion").map(str::to_owned),
         allow_major: params.flag("AllowMajorVersionUpgrade")?,
         new_id,
         parameter_group: params.text("DBParameterGroupName").map(str::to_owned),
         subnet_group: params.text("DBSubnetGroupName").map(str::to_owned),
-        ..ModifyRequest::default()
+        ..ModifyInstanceRequest::default()
     })
 }
 
 /// Validates and resolves the other resources that a `ModifyDBInstance` request names. Returns a transaction whose conditions fail
 /// if those change concurrently.
-async fn refer(
-    context: &Context<'_>,
-    fleet: &Fleet,
-    stored: &Stored<Instance>,
-    requested: &mut ModifyRequest,
+async fn resolve_references(
+    context: &RequestContext<'_>,
+    fleet: &DatabaseInventory,
+    stored: &StoredRecord<Instance>,
+    requested: &mut ModifyInstanceRequest,
 ) -> Result<Txn> {
     let settings = &stored.record.settings;
     let engine = settings.engine.as_str();
@@ -106,13 +106,13 @@ async fn refer(
         .text("Engine")
         .filter(|other| *other != engine)
     {
-        check::engine(other)?;
+        validation::engine(other)?;
         return refused(format!(
             "The engine of a DB instance cannot change from {engine} to {other}: move the data to a new instance."
         ));
     }
-    check::license(&context.params, &settings.engine_version)?;
-    tokens::check(context, &settings.engine_version).await?;
+    validation::license(&context.params, &settings.engine_version)?;
+    iam_auth::check(context, &settings.engine_version).await?;
     let major = take_version(context, fleet, stored, requested).await?;
     let version = major.as_ref().unwrap_or(&settings.engine_version);
     let before = settings.option_group.as_ref().filter(|_| major.is_none());
@@ -132,7 +132,7 @@ async fn refer(
         txn = txn.hold(&group);
     }
     if requested.multi_az == Some(true) {
-        let engines = Engines::read(context).await?;
+        let engines = AvailableEngines::read(context).await?;
         engines.check_capacity(context, &settings.engine_version, None, true)?;
     }
     if let Some(at) = requested.endpoint {
@@ -146,7 +146,7 @@ async fn refer(
         }
         txn = txn
             .require_absent::<Instance>(new_id)
-            .require_absent::<MemberName>(new_id);
+            .require_absent::<MemberNameRecord>(new_id);
     }
     Ok(txn)
 }
@@ -154,17 +154,17 @@ async fn refer(
 /// Resolves the requested version to an installed one. Returns it if it is a major upgrade; the requested parameter group then
 /// applies after the upgrade.
 async fn take_version(
-    context: &Context<'_>,
-    fleet: &Fleet,
-    stored: &Stored<Instance>,
-    requested: &mut ModifyRequest,
+    context: &RequestContext<'_>,
+    fleet: &DatabaseInventory,
+    stored: &StoredRecord<Instance>,
+    requested: &mut ModifyInstanceRequest,
 ) -> Result<Option<String>> {
     let settings = &stored.record.settings;
     let current = &settings.engine_version;
     let Some(version) = &requested.engine_version else {
         return Ok(None);
     };
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let from = (current.as_str(), settings.reported_version());
     let allow_major = requested.allow_major;
     if upgrade::keeps_stand_in(&engines, &settings.engine, from, version, allow_major)? {

@@ -1,20 +1,24 @@
 //! `CreateDBInstanceReadReplica`.
 
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_postgres::RECOVERY_TARGET;
+use quorate_rds::cross_region::{arn_in, for_this_region};
 use quorate_rds::decide::upgrade::default_group;
-use quorate_rds::model::{Instance, ParameterGroup, Purpose, Recorded, Settings, id_of_cluster};
-use quorate_rds::offerings::{Program, version_key};
-use quorate_rds::regions::{arn_in, for_this_region};
+use quorate_rds::model::{
+    CrossRegionPurpose, Instance, InstanceSettings, ParameterGroup, StoredOptions, id_of_cluster,
+};
+use quorate_rds::offerings::{EngineProgram, version_key};
 
-use crate::engines::Engines;
-use crate::far::{self, Far};
+use crate::cross_region::{self, CrossRegionResource};
+use crate::engines::AvailableEngines;
 use crate::instance::create::{insert, intent, parameter_group_for};
-use crate::instance::fleet::{Fleet, conflict, id_of_kind};
+use crate::instance::inventory::{DatabaseInventory, conflict, id_of_kind};
 use crate::instance::lifecycle::require_available;
-use crate::instance::storage::{Storage, StorageType, check_threshold};
-use crate::instance::{check, tokens};
-use crate::{Context, RdsError, Reply, Result, identifier, option_group, recorded, subnet_group};
+use crate::instance::storage::{StorageSettings, StorageType, check_threshold};
+use crate::instance::{iam_auth, validation};
+use crate::{
+    RdsError, Reply, RequestContext, Result, identifier, option_group, stored_options, subnet_group,
+};
 
 const SOURCE: &str = "SourceDBInstanceIdentifier";
 /// How many replicas one source may have.
@@ -23,23 +27,23 @@ const REPLICAS_MAX: usize = 15;
 const DEPTH_MAX: usize = 3;
 
 /// `CreateDBInstanceReadReplica`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let id = identifier::new_id(params, "DBInstanceIdentifier")?;
     if let Some(far) = params
         .text(SOURCE)
-        .and_then(|name| Far::of(context, "db:", name))
+        .and_then(|name| CrossRegionResource::of(context, "db:", name))
     {
         return create_of_far(context, &id, far).await;
     }
     let tags = context.tags()?;
-    let first = Fleet::read(context).await?;
+    let first = DatabaseInventory::read(context).await?;
     let source = source(context, &first)?;
     check_source(&first, source)?;
     let settings = settings(context, &source.record).await?;
     let instance = intent(context, &id, settings, tags, Some(source.id.clone())).await?;
     retry(|| async {
-        let fleet = Fleet::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
         let source = self::source(context, &fleet)?;
         check_source(&fleet, source)?;
         if instance.source.as_ref() != Some(&source.id) {
@@ -52,7 +56,10 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
 }
 
 /// Finds the source that a `CreateDBInstanceReadReplica` request names: a DB instance, or a Multi-AZ DB cluster.
-fn source<'f>(context: &Context<'_>, fleet: &'f Fleet) -> Result<&'f Stored<Instance>> {
+fn source<'f>(
+    context: &RequestContext<'_>,
+    fleet: &'f DatabaseInventory,
+) -> Result<&'f StoredRecord<Instance>> {
     let Some(cluster) = context.params.text("SourceDBClusterIdentifier") else {
         return fleet.find(context, context.params.required(SOURCE)?);
     };
@@ -62,12 +69,12 @@ fn source<'f>(context: &Context<'_>, fleet: &'f Fleet) -> Result<&'f Stored<Inst
 }
 
 /// Creates a replica of an instance in another region. That region learns of it when this region first polls it.
-async fn create_of_far(context: &Context<'_>, id: &str, far: Far) -> Reply {
-    let (following, replicas) = far.follow(context, Purpose::Replica).await?;
+async fn create_of_far(context: &RequestContext<'_>, id: &str, far: CrossRegionResource) -> Reply {
+    let (following, replicas) = far.follow(context, CrossRegionPurpose::Replica).await?;
     check_count(&following.name, replicas)?;
     let mut source = following.source.clone();
     source.settings = for_this_region(&source.settings);
-    source.settings.recorded.key = far::key(context, source.settings.storage_encrypted)?;
+    source.settings.recorded.key = cross_region::key(context, source.settings.storage_encrypted)?;
     let arn = arn_in(
         &following.region,
         context.account,
@@ -92,7 +99,7 @@ async fn create_of_far(context: &Context<'_>, id: &str, far: Far) -> Reply {
     .await
 }
 
-fn check_source(fleet: &Fleet, source: &Stored<Instance>) -> Result<()> {
+fn check_source(fleet: &DatabaseInventory, source: &StoredRecord<Instance>) -> Result<()> {
     let refused = |why: String| Err(RdsError::InvalidInstanceState(why));
     require_available(source)?;
     let settings = &source.record.settings;
@@ -130,7 +137,7 @@ fn check_count(source: &str, replicas: usize) -> Result<()> {
 }
 
 /// Builds a new read replica's settings: those of its source, overridden by the request.
-async fn settings(context: &Context<'_>, source: &Instance) -> Result<Settings> {
+async fn settings(context: &RequestContext<'_>, source: &Instance) -> Result<InstanceSettings> {
     let params = &context.params;
     if params.flag("MultiAZ")? {
         return Err(RdsError::InvalidCombination(String::from(
@@ -154,37 +161,40 @@ async fn settings(context: &Context<'_>, source: &Instance) -> Result<Settings> 
             settings.parameter_group
         )));
     }
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let version = &settings.engine_version;
     engines.check_capacity(context, version, settings.zone.as_ref(), false)?;
-    let port_default = Program::of_version(version).port_default();
-    settings.port_asked = check::port(params, "Port")?.unwrap_or(port_default);
+    let port_default = EngineProgram::of_version(version).port_default();
+    settings.port_asked = validation::port(params, "Port")?.unwrap_or(port_default);
     // As at AWS, a new read replica has automated backups turned off.
     settings.backup_retention_days = 0;
     Ok(settings)
 }
 
 /// The settings of a replica or restored instance: its source's, with the request's overrides.
-pub(crate) async fn derived_settings(context: &Context<'_>, source: &Settings) -> Result<Settings> {
+pub(crate) async fn derived_settings(
+    context: &RequestContext<'_>,
+    source: &InstanceSettings,
+) -> Result<InstanceSettings> {
     context.require_key(&source.recorded)?;
     let params = &context.params;
-    let mut settings = Settings {
+    let mut settings = InstanceSettings {
         master_secret: None,
         // The new instance inherits its source's KMS key, and the stored-only parameters in `others`. The call of `derive` below
         // resets those parameters that are not inherited.
-        recorded: Recorded {
+        recorded: StoredOptions {
             key: source.recorded.key.clone(),
             others: source.recorded.others.clone(),
-            ..Recorded::default()
+            ..StoredOptions::default()
         },
         ..source.clone()
     };
     context
         .instance_members()
         .derive(&context.request, &mut settings)?;
-    recorded::change(context, &source.engine, &mut settings.recorded)?;
-    check::license(params, &source.engine_version)?;
-    tokens::check(context, &source.engine_version).await?;
+    stored_options::change(context, &source.engine, &mut settings.recorded)?;
+    validation::license(params, &source.engine_version)?;
+    iam_auth::check(context, &source.engine_version).await?;
     let engine = &source.engine;
     let version = &source.engine_version;
     if let Some(name) = params.text("DBParameterGroupName") {
@@ -197,23 +207,23 @@ pub(crate) async fn derived_settings(context: &Context<'_>, source: &Settings) -
     settings.subnet_group = subnet_group;
     settings.zone = params
         .text("AvailabilityZone")
-        .map(|text| check::zone(context, &group, text))
+        .map(|text| validation::zone(context, &group, text))
         .transpose()?;
     override_storage(context, &mut settings)?;
     Ok(settings)
 }
 
-fn override_storage(context: &Context<'_>, settings: &mut Settings) -> Result<()> {
+fn override_storage(context: &RequestContext<'_>, settings: &mut InstanceSettings) -> Result<()> {
     let params = &context.params;
     let requested = params.text("StorageType");
-    let iops = check::iops(params)?;
+    let iops = validation::iops(params)?;
     let kept_iops = settings.iops.filter(|_| requested.is_none());
-    let storage = Storage {
+    let storage = StorageSettings {
         kind: StorageType::parse(requested.unwrap_or(&settings.storage_type))?,
-        size_gib: check::amount(params, "AllocatedStorage")?
+        size_gib: validation::amount(params, "AllocatedStorage")?
             .unwrap_or(settings.allocated_storage_gib),
         iops: iops.or(kept_iops),
-        size_max_gib: check::amount(params, "MaxAllocatedStorage")?
+        size_max_gib: validation::amount(params, "MaxAllocatedStorage")?
             .or(settings.max_allocated_storage_gib),
     };
     if storage.size_gib < settings.allocated_storage_gib {
@@ -222,7 +232,7 @@ fn override_storage(context: &Context<'_>, settings: &mut Settings) -> Result<()
             storage.size_gib, settings.allocated_storage_gib
         )));
     }
-    let threshold = check::amount(params, "MaxAllocatedStorage")?;
+    let threshold = validation::amount(params, "MaxAllocatedStorage")?;
     check_threshold(storage.size_gib, threshold)?;
     let storage = storage.checked()?;
     settings.allocated_storage_gib = storage.size_gib;

@@ -1,8 +1,8 @@
 //! Storage types with their limits, and what a request may ask of them.
 
 use quorate_rds::decide::storage::growth_min;
-use quorate_rds::model::Settings;
-use quorate_wire::members::Holder;
+use quorate_rds::model::InstanceSettings;
+use quorate_wire::parameters::ParameterRecord;
 
 use crate::{RdsError, Result, invalid, refused};
 
@@ -77,17 +77,17 @@ const GP2_GIB_MIN: u32 = 5;
 
 /// An instance's storage settings: those that a request gives, merged with the current ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Storage {
+pub(crate) struct StorageSettings {
     pub(crate) kind: StorageType,
     pub(crate) size_gib: u32,
     pub(crate) iops: Option<u32>,
     pub(crate) size_max_gib: Option<u32>,
 }
 
-impl Storage {
+impl StorageSettings {
     /// Validates size, type and IOPS together. Fills in gp3's default IOPS, and drops a maximum that equals the size, which is
     /// how clients turn autoscaling off.
-    pub(crate) fn checked(mut self) -> Result<Storage> {
+    pub(crate) fn checked(mut self) -> Result<StorageSettings> {
         let kind = self.kind.as_str();
         let (min, max) = self.kind.size_gib();
         // Accept less gp2 storage than AWS documents, because Terraform's documented examples ask for 10 GiB.
@@ -154,7 +154,7 @@ pub(crate) fn check_threshold(size_gib: u32, requested: Option<u32>) -> Result<(
 }
 
 /// `StorageThroughput` as it was asked for. Only gp3 has one.
-pub(crate) fn throughput_mibps(settings: &Settings) -> u32 {
+pub(crate) fn throughput_mibps(settings: &InstanceSettings) -> u32 {
     let requested = settings.member("StorageThroughput").concat().parse().ok();
     match StorageType::parse(&settings.storage_type) {
         Ok(StorageType::Gp3) => requested
@@ -173,8 +173,8 @@ mod tests {
         size_gib: u32,
         iops: Option<u32>,
         size_max_gib: Option<u32>,
-    ) -> Result<Storage, RdsError> {
-        let storage = Storage {
+    ) -> Result<StorageSettings, RdsError> {
+        let storage = StorageSettings {
             kind,
             size_gib,
             iops,

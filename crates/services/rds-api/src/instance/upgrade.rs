@@ -1,23 +1,23 @@
 //! Resolves the version that an instance can be upgraded to, and checks the preconditions of a major upgrade.
 
 use quorate_base::NodeId;
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_rds::decide::upgrade::{default_group, replicas_behind};
-use quorate_rds::model::{Host, Instance};
+use quorate_rds::model::{HostEngineList, Instance};
 use quorate_rds::offerings::{
-    ApiEngine, Program, is_major_upgrade, is_minor_upgrade, is_of_other_format, major_of,
+    ApiEngine, EngineProgram, is_major_upgrade, is_minor_upgrade, is_of_other_format, major_of,
     matches_version, program_version, requested_major, version_key,
 };
 
-use crate::engines::Engines;
-use crate::instance::fleet::Fleet;
-use crate::{Context, RdsError, Result, refused};
+use crate::engines::AvailableEngines;
+use crate::instance::inventory::DatabaseInventory;
+use crate::{RdsError, RequestContext, Result, refused};
 
 const NEEDS_FLAG: &str =
     "The AllowMajorVersionUpgrade flag must be present when upgrading to a new major version.";
 
 /// The target version of an instance's or cluster's upgrade.
-pub(crate) struct Target {
+pub(crate) struct UpgradeTarget {
     /// The engine version to upgrade to, which at least one host has installed.
     pub(crate) version: String,
     /// The version that the API reports instead of the installed target version, if they differ.
@@ -26,14 +26,14 @@ pub(crate) struct Target {
 
 /// Resolves an upgrade's target: an installed version newer than the present one, with the version to report to users.
 pub(crate) fn target(
-    engines: &Engines,
+    engines: &AvailableEngines,
     engine_name: &str,
     (current, current_reported): (&str, &str),
     requested: &str,
     allow_major: bool,
-) -> Result<Target> {
+) -> Result<UpgradeTarget> {
     if requested == current || requested == major_of(current) {
-        return Ok(Target {
+        return Ok(UpgradeTarget {
             version: current.to_owned(),
             reported: None,
         });
@@ -67,7 +67,7 @@ pub(crate) fn target(
             "Cannot find upgrade target from {current_reported} with requested version {requested}."
         ))
     })?;
-    Ok(Target {
+    Ok(UpgradeTarget {
         version: version.to_owned(),
         reported: engine
             .and_then(|engine| engines.reported_version(engine, version, Some(requested))),
@@ -77,7 +77,7 @@ pub(crate) fn target(
 /// Whether the running engine version also substitutes for the requested one, so that only the reported version changes. The
 /// upgrade rules then apply between the reported versions.
 pub(crate) fn keeps_stand_in(
-    engines: &Engines,
+    engines: &AvailableEngines,
     engine: &str,
     (current, reported): (&str, &str),
     requested: &str,
@@ -109,19 +109,19 @@ pub(crate) fn keeps_stand_in(
 
 /// Checks that a DB instance can be upgraded to the major version `to`. Returns the name of its parameter group after the upgrade.
 pub(super) async fn check_major(
-    context: &Context<'_>,
-    (fleet, engines): (&Fleet, &Engines),
-    stored: &Stored<Instance>,
+    context: &RequestContext<'_>,
+    (fleet, engines): (&DatabaseInventory, &AvailableEngines),
+    stored: &StoredRecord<Instance>,
     to: &str,
     multi_az: bool,
 ) -> Result<String> {
     let instance = &stored.record;
-    check_line(fleet, stored, to)?;
+    check_replication_chain(fleet, stored, to)?;
     fleet.require_no_cluster_follows(stored)?;
     engines.check_capacity(context, to, None, multi_az)?;
     check_host(context, &stored.id, instance.topology.primary.as_ref(), to).await?;
     if instance.program().traits().replicates_pages {
-        for replica in fleet.all_below(&stored.id) {
+        for replica in fleet.cascading_replicas(&stored.id) {
             let node = replica.record.topology.primary.as_ref();
             check_host(context, &replica.id, node, to).await?;
         }
@@ -141,11 +141,15 @@ pub(super) async fn check_major(
 
 /// Checks that a DB instance's source and replicas allow its major upgrade to `to`: a replication chain is upgraded in a fixed
 /// order.
-fn check_line(fleet: &Fleet, stored: &Stored<Instance>, to: &str) -> Result<()> {
+fn check_replication_chain(
+    fleet: &DatabaseInventory,
+    stored: &StoredRecord<Instance>,
+    to: &str,
+) -> Result<()> {
     let id = &stored.id;
     let replicates_pages = stored.record.program().traits().replicates_pages;
     let upgraded = fleet
-        .all_below(id)
+        .cascading_replicas(id)
         .into_iter()
         .filter(|_| replicates_pages)
         .chain([stored]);
@@ -189,17 +193,17 @@ fn check_line(fleet: &Fleet, stored: &Stored<Instance>, to: &str) -> Result<()> 
 
 /// Checks that `node`, which holds a DB instance's data, has the upgrade's target version `to` installed.
 pub(crate) async fn check_host(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     id: &str,
     node: Option<&NodeId>,
     to: &str,
 ) -> Result<()> {
-    let program = Program::of_version(to);
+    let program = EngineProgram::of_version(to);
     let version = program_version(to);
     let Some(node) = node else {
         return Ok(());
     };
-    let host = context.read::<Host>(node.as_str()).await?;
+    let host = context.read::<HostEngineList>(node.as_str()).await?;
     if host.is_none_or(|host| host.record.can_run(program, version)) {
         return Ok(());
     }

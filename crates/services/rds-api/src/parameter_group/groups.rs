@@ -5,31 +5,31 @@
 
 use std::collections::BTreeMap;
 
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::model::ParameterGroup;
 use quorate_rds::offerings::family_of;
 use quorate_wire::page::PageRequest;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::engines::Engines;
-use crate::filter::Filters;
-use crate::parameter_group::kind::GroupKind;
-use crate::{Context, RdsError, Reply, Result, identifier, invalid, refused};
+use crate::engines::AvailableEngines;
+use crate::filter::DescribeFilters;
+use crate::parameter_group::kind::ParameterGroupKind;
+use crate::{RdsError, Reply, RequestContext, Result, identifier, invalid, refused};
 
 const DEFAULT_PREFIX: &str = "default.";
 
 /// A parameter group that was looked up by name: a stored one or a default one.
-pub(crate) struct FoundGroup<G> {
+pub(crate) struct ResolvedParameterGroup<G> {
     pub(crate) name: String,
     pub(crate) family: String,
     pub(crate) description: String,
     /// The parameter group's catalog record; none for a default group, which is not stored.
-    pub(crate) stored: Option<Stored<G>>,
+    pub(crate) stored: Option<StoredRecord<G>>,
 }
 
-impl<G: GroupKind> FoundGroup<G> {
-    fn default_of(family: &str) -> FoundGroup<G> {
-        FoundGroup {
+impl<G: ParameterGroupKind> ResolvedParameterGroup<G> {
+    fn default_of(family: &str) -> ResolvedParameterGroup<G> {
+        ResolvedParameterGroup {
             name: format!("{DEFAULT_PREFIX}{family}"),
             family: family.to_owned(),
             description: format!("Default {} for {family}", G::WORDS),
@@ -40,13 +40,16 @@ impl<G: GroupKind> FoundGroup<G> {
     /// Refuses this parameter group if its family does not fit the engine version.
     pub(crate) async fn for_version(
         self,
-        context: &Context<'_>,
+        context: &RequestContext<'_>,
         engine: &str,
         version: &str,
-    ) -> Result<FoundGroup<G>> {
+    ) -> Result<ResolvedParameterGroup<G>> {
         let family = family_of(engine, version);
         if self.family == family
-            || Engines::read(context).await?.running_family(&self.family) == family
+            || AvailableEngines::read(context)
+                .await?
+                .running_family(&self.family)
+                == family
         {
             return Ok(self);
         }
@@ -57,9 +60,9 @@ impl<G: GroupKind> FoundGroup<G> {
         ))
     }
 
-    fn of(stored: Stored<G>) -> FoundGroup<G> {
+    fn of(stored: StoredRecord<G>) -> ResolvedParameterGroup<G> {
         let group = stored.record.group();
-        FoundGroup {
+        ResolvedParameterGroup {
             name: stored.id.clone(),
             family: group.family.clone(),
             description: group.description.clone(),
@@ -69,11 +72,11 @@ impl<G: GroupKind> FoundGroup<G> {
 }
 
 /// `CreateDBParameterGroup` and `CreateDBClusterParameterGroup`.
-pub(crate) async fn create<G: GroupKind>(context: &Context<'_>) -> Reply {
+pub(crate) async fn create<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = identifier::group_name(params, G::NAME)?;
     let family = params.required("DBParameterGroupFamily")?;
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     check_family::<G>(&engines, family)?;
     let group = ParameterGroup {
         family: family.to_owned(),
@@ -84,7 +87,11 @@ pub(crate) async fn create<G: GroupKind>(context: &Context<'_>) -> Reply {
     insert::<G>(context, name, group).await
 }
 
-async fn insert<G: GroupKind>(context: &Context<'_>, name: String, group: ParameterGroup) -> Reply {
+async fn insert<G: ParameterGroupKind>(
+    context: &RequestContext<'_>,
+    name: String,
+    group: ParameterGroup,
+) -> Reply {
     let view = element::<G>(context, &name, &group.family, &group.description);
     let taken = RdsError::ParameterGroupAlreadyExists;
     context.insert(&name, &G::new(group), taken).await?;
@@ -92,7 +99,7 @@ async fn insert<G: GroupKind>(context: &Context<'_>, name: String, group: Parame
 }
 
 /// `CopyDBParameterGroup` and `CopyDBClusterParameterGroup`.
-pub(crate) async fn copy<G: GroupKind>(context: &Context<'_>) -> Reply {
+pub(crate) async fn copy<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let kind = G::ELEMENT;
     let source = params.required(&format!("Source{kind}Identifier"))?;
@@ -116,18 +123,18 @@ pub(crate) async fn copy<G: GroupKind>(context: &Context<'_>) -> Reply {
 }
 
 /// `DescribeDBParameterGroups` and `DescribeDBClusterParameterGroups`.
-pub(crate) async fn describe_groups<G: GroupKind>(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe_groups<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
-    Filters::read(&context.params, &[])?;
+    DescribeFilters::read(&context.params, &[])?;
     let groups = match context.params.text(G::NAME) {
         Some(name) => vec![find::<G>(context, name).await?],
         None => {
-            let stored: Vec<Stored<G>> = context.list().await?;
-            let engines = Engines::read(context).await?;
+            let stored: Vec<StoredRecord<G>> = context.list().await?;
+            let engines = AvailableEngines::read(context).await?;
             let families = G::families(&engines).into_iter();
             families
-                .map(|family| FoundGroup::default_of(&family))
-                .chain(stored.into_iter().map(FoundGroup::of))
+                .map(|family| ResolvedParameterGroup::default_of(&family))
+                .chain(stored.into_iter().map(ResolvedParameterGroup::of))
                 .collect()
         }
     };
@@ -138,7 +145,7 @@ pub(crate) async fn describe_groups<G: GroupKind>(context: &Context<'_>) -> Repl
 }
 
 /// `DeleteDBParameterGroup` and `DeleteDBClusterParameterGroup`.
-pub(crate) async fn delete<G: GroupKind>(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required(G::NAME)?;
     retry(|| async {
         let group = find::<G>(context, name).await?;
@@ -160,20 +167,28 @@ pub(crate) async fn delete<G: GroupKind>(context: &Context<'_>) -> Reply {
 }
 
 /// Looks up a DB parameter group or cluster parameter group by name, including the default groups.
-pub(crate) async fn find<G: GroupKind>(context: &Context<'_>, name: &str) -> Result<FoundGroup<G>> {
+pub(crate) async fn find<G: ParameterGroupKind>(
+    context: &RequestContext<'_>,
+    name: &str,
+) -> Result<ResolvedParameterGroup<G>> {
     let id = name.to_ascii_lowercase();
     if let Some(family) = id.strip_prefix(DEFAULT_PREFIX) {
-        let engines = Engines::read(context).await?;
+        let engines = AvailableEngines::read(context).await?;
         if G::families(&engines).contains(&engines.running_family(family)) {
-            return Ok(FoundGroup::default_of(family));
+            return Ok(ResolvedParameterGroup::default_of(family));
         }
     }
     let stored = context.read::<G>(&id).await?;
-    stored.map(FoundGroup::of).ok_or_else(|| G::not_found(name))
+    stored
+        .map(ResolvedParameterGroup::of)
+        .ok_or_else(|| G::not_found(name))
 }
 
 /// Refuses a parameter group family for which no host of the region has an engine.
-pub(super) fn check_family<G: GroupKind>(engines: &Engines, family: &str) -> Result<()> {
+pub(super) fn check_family<G: ParameterGroupKind>(
+    engines: &AvailableEngines,
+    family: &str,
+) -> Result<()> {
     let known = G::families(engines);
     if known.contains(&engines.running_family(family)) {
         return Ok(());
@@ -191,13 +206,13 @@ pub(super) fn check_family<G: GroupKind>(engines: &Engines, family: &str) -> Res
     ))
 }
 
-fn element<G: GroupKind>(
-    context: &Context<'_>,
+fn element<G: ParameterGroupKind>(
+    context: &RequestContext<'_>,
     name: &str,
     family: &str,
     description: &str,
-) -> Element {
-    Element::new(G::ELEMENT)
+) -> XmlElement {
+    XmlElement::new(G::ELEMENT)
         .field(G::NAME, name)
         .field("DBParameterGroupFamily", family)
         .field("Description", description)

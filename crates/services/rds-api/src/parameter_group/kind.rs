@@ -3,12 +3,12 @@
 use quorate_control::Record;
 use quorate_rds::model::ParameterGroup;
 
-use crate::engines::Engines;
-use crate::instance::Fleet;
-use crate::{Context, RdsError, Result};
+use crate::engines::AvailableEngines;
+use crate::instance::DatabaseInventory;
+use crate::{RdsError, RequestContext, Result};
 
 /// DB parameter groups, or DB cluster parameter groups.
-pub(crate) trait GroupKind: Record {
+pub(crate) trait ParameterGroupKind: Record {
     /// The name of the XML element for one group.
     const ELEMENT: &'static str;
     /// The name of the XML element for a list of groups.
@@ -31,19 +31,19 @@ pub(crate) trait GroupKind: Record {
     fn group(&self) -> &ParameterGroup;
 
     /// The parameter group families of this kind whose engines some host can run.
-    fn families(engines: &Engines) -> Vec<String>;
+    fn families(engines: &AvailableEngines) -> Vec<String>;
 
     /// The error for a group that does not exist.
     fn not_found(name: &str) -> RdsError;
 
     /// Why the parameter group `name` cannot be deleted; none if nothing uses it.
     fn in_use(
-        context: &Context<'_>,
+        context: &RequestContext<'_>,
         name: &str,
     ) -> impl Future<Output = Result<Option<String>>> + Send;
 }
 
-impl GroupKind for ParameterGroup {
+impl ParameterGroupKind for ParameterGroup {
     const ELEMENT: &'static str = "DBParameterGroup";
     const LIST: &'static str = "DBParameterGroups";
     const NAME: &'static str = "DBParameterGroupName";
@@ -60,7 +60,7 @@ impl GroupKind for ParameterGroup {
         self
     }
 
-    fn families(engines: &Engines) -> Vec<String> {
+    fn families(engines: &AvailableEngines) -> Vec<String> {
         let families = engines.families().into_iter();
         families.map(|(family, _)| family).collect()
     }
@@ -69,8 +69,8 @@ impl GroupKind for ParameterGroup {
         RdsError::ParameterGroupNotFound(name.to_owned())
     }
 
-    async fn in_use(context: &Context<'_>, name: &str) -> Result<Option<String>> {
-        let fleet = Fleet::read(context).await?;
+    async fn in_use(context: &RequestContext<'_>, name: &str) -> Result<Option<String>> {
+        let fleet = DatabaseInventory::read(context).await?;
         let is_used = fleet.parameter_groups().any(|group| group == name);
         Ok(is_used.then(|| {
             format!(

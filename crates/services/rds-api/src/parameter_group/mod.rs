@@ -1,17 +1,17 @@
 //! Parameter groups of DB instances and of DB clusters, and what is in them.
 
-mod described;
+mod apply_status;
+mod engine_parameters;
 mod groups;
 mod kind;
 mod modify;
 mod parameters;
-mod setting;
+mod setting_rules;
 mod spec;
-mod status;
-mod value;
+mod value_validation;
 
-pub(crate) use groups::{FoundGroup, copy, create, delete, describe_groups, find};
-pub(crate) use kind::GroupKind;
+pub(crate) use apply_status::{instance_status, member_status};
+pub(crate) use groups::{ResolvedParameterGroup, copy, create, delete, describe_groups, find};
+pub(crate) use kind::ParameterGroupKind;
 pub(crate) use modify::{modify, reset};
 pub(crate) use parameters::{describe_defaults, describe_parameters};
-pub(crate) use status::{instance_status, member_status};

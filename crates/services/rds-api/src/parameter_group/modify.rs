@@ -7,49 +7,49 @@ use quorate_control::{Txn, retry};
 use quorate_rds::events::parameter_group_event;
 use quorate_rds::model::{ApplyMethod, ParameterContext, ParameterSetting, ParameterSpec};
 use quorate_rds::parameters::without_effect_event;
-use quorate_wire::query::{Params, QueryError};
-use quorate_wire::xml::Element;
+use quorate_wire::query::{QueryError, QueryParams};
+use quorate_wire::xml::XmlElement;
 
 use crate::parameter_group::groups::find;
-use crate::parameter_group::kind::GroupKind;
-use crate::parameter_group::spec::FamilySpecs;
-use crate::{Context, RdsError, Reply, Result, invalid, refused};
+use crate::parameter_group::kind::ParameterGroupKind;
+use crate::parameter_group::spec::FamilyParameterSpecs;
+use crate::{RdsError, Reply, RequestContext, Result, invalid, refused};
 
 /// The most parameters that one call may change in a parameter group.
 const PARAMETERS_MAX: usize = 20;
 
 /// The change that a modify or reset request makes to a parameter group.
-enum SettingsEdit<'a> {
+enum ParameterGroupEdit<'a> {
     /// Sets these parameters of the parameter group to the request's values.
-    Set(Vec<Params<'a>>),
+    Set(Vec<QueryParams<'a>>),
     /// Resets these parameters of the parameter group to their defaults.
-    Unset(Vec<Params<'a>>),
+    Unset(Vec<QueryParams<'a>>),
     /// Resets all parameters of the parameter group to their defaults.
     Clear,
 }
 
 /// `ModifyDBParameterGroup` and `ModifyDBClusterParameterGroup`.
-pub(crate) async fn modify<G: GroupKind>(context: &Context<'_>) -> Reply {
-    change::<G>(context, &SettingsEdit::of_modify(context)?).await
+pub(crate) async fn modify<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
+    change::<G>(context, &ParameterGroupEdit::of_modify(context)?).await
 }
 
 /// `ResetDBParameterGroup` and `ResetDBClusterParameterGroup`.
-pub(crate) async fn reset<G: GroupKind>(context: &Context<'_>) -> Reply {
-    change::<G>(context, &SettingsEdit::of_reset(context)?).await
+pub(crate) async fn reset<G: ParameterGroupKind>(context: &RequestContext<'_>) -> Reply {
+    change::<G>(context, &ParameterGroupEdit::of_reset(context)?).await
 }
 
-impl<'a> SettingsEdit<'a> {
+impl<'a> ParameterGroupEdit<'a> {
     /// Parses a `ModifyDBParameterGroup` or `ModifyDBClusterParameterGroup` request.
-    fn of_modify(context: &Context<'a>) -> Result<SettingsEdit<'a>> {
+    fn of_modify(context: &RequestContext<'a>) -> Result<ParameterGroupEdit<'a>> {
         let given = parameters(context)?;
         if given.is_empty() {
             return Err(QueryError::Missing(String::from("Parameters")).into());
         }
-        Ok(SettingsEdit::Set(given))
+        Ok(ParameterGroupEdit::Set(given))
     }
 
     /// Parses a `ResetDBParameterGroup` or `ResetDBClusterParameterGroup` request.
-    fn of_reset(context: &Context<'a>) -> Result<SettingsEdit<'a>> {
+    fn of_reset(context: &RequestContext<'a>) -> Result<ParameterGroupEdit<'a>> {
         let given = parameters(context)?;
         let all = context.params.boolean("ResetAllParameters")?;
         match (all, given.is_empty()) {
@@ -59,26 +59,26 @@ impl<'a> SettingsEdit<'a> {
             (Some(false), true) => {
                 refused("Parameters must be specified when ResetAllParameters is false.")
             }
-            (_, true) => Ok(SettingsEdit::Clear),
-            (_, false) => Ok(SettingsEdit::Unset(given)),
+            (_, true) => Ok(ParameterGroupEdit::Clear),
+            (_, false) => Ok(ParameterGroupEdit::Unset(given)),
         }
     }
 
     /// Applies the change to a parameter group's `settings`. The error names the invalid parameter or value.
     fn apply(
         &self,
-        specs: &FamilySpecs,
+        specs: &FamilyParameterSpecs,
         settings: &mut BTreeMap<String, ParameterSetting>,
     ) -> Result<()> {
         match self {
-            SettingsEdit::Clear => settings.clear(),
-            SettingsEdit::Set(given) => {
+            ParameterGroupEdit::Clear => settings.clear(),
+            ParameterGroupEdit::Set(given) => {
                 for params in given {
                     let (name, setting) = setting(specs, params)?;
                     settings.insert(name, setting);
                 }
             }
-            SettingsEdit::Unset(given) => {
+            ParameterGroupEdit::Unset(given) => {
                 for params in given {
                     let name = params.required("ParameterName")?.to_ascii_lowercase();
                     // A parameter that an earlier version or engine accepted can always be unset.
@@ -93,7 +93,10 @@ impl<'a> SettingsEdit<'a> {
     }
 }
 
-fn setting(specs: &FamilySpecs, params: &Params<'_>) -> Result<(String, ParameterSetting)> {
+fn setting(
+    specs: &FamilyParameterSpecs,
+    params: &QueryParams<'_>,
+) -> Result<(String, ParameterSetting)> {
     let name = params.required("ParameterName")?.to_ascii_lowercase();
     let spec = specs.modifiable(&name)?;
     let value = params.raw("ParameterValue").ok_or_else(|| {
@@ -114,7 +117,7 @@ fn setting(specs: &FamilySpecs, params: &Params<'_>) -> Result<(String, Paramete
     Ok((name, setting))
 }
 
-fn parameters<'a>(context: &Context<'a>) -> Result<Vec<Params<'a>>> {
+fn parameters<'a>(context: &RequestContext<'a>) -> Result<Vec<QueryParams<'a>>> {
     let given = context.params.structures("Parameters", "Parameter");
     if given.len() > PARAMETERS_MAX {
         return invalid(format!(
@@ -125,7 +128,7 @@ fn parameters<'a>(context: &Context<'a>) -> Result<Vec<Params<'a>>> {
 }
 
 fn apply_method(
-    params: &Params<'_>,
+    params: &QueryParams<'_>,
     name: &str,
     spec: Option<&ParameterSpec>,
 ) -> Result<ApplyMethod> {
@@ -142,7 +145,10 @@ fn apply_method(
     }
 }
 
-async fn change<G: GroupKind>(context: &Context<'_>, edit: &SettingsEdit<'_>) -> Reply {
+async fn change<G: ParameterGroupKind>(
+    context: &RequestContext<'_>,
+    edit: &ParameterGroupEdit<'_>,
+) -> Reply {
     let name = context.params.required(G::NAME)?;
     let name = retry(|| async {
         let found = find::<G>(context, name).await?;
@@ -150,7 +156,7 @@ async fn change<G: GroupKind>(context: &Context<'_>, edit: &SettingsEdit<'_>) ->
             return invalid(format!("Cannot modify a default {}.", G::WORDS));
         };
         let mut group = stored.record.group().clone();
-        let specs = FamilySpecs::read(context, &group.family).await?;
+        let specs = FamilyParameterSpecs::read(context, &group.family).await?;
         edit.apply(&specs, &mut group.settings)?;
         let before = &stored.record.group().settings;
         let changed = group
@@ -171,5 +177,5 @@ async fn change<G: GroupKind>(context: &Context<'_>, edit: &SettingsEdit<'_>) ->
         Ok(stored.id)
     })
     .await?;
-    Ok(vec![Element::text(G::NAME, name)])
+    Ok(vec![XmlElement::text(G::NAME, name)])
 }

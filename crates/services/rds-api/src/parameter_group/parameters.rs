@@ -3,41 +3,43 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_rds::model::{ApplyMethod, ParameterContext, ParameterSetting, ParameterSpec};
-use quorate_rds::offerings::{Rule, find_aurora_default, find_default};
+use quorate_rds::offerings::{ParameterRule, find_aurora_default, find_default};
 use quorate_wire::page::PageRequest;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::engines::Engines;
-use crate::filter::Filters;
+use crate::engines::AvailableEngines;
+use crate::filter::DescribeFilters;
 use crate::parameter_group::groups::{check_family, find};
-use crate::parameter_group::kind::GroupKind;
-use crate::parameter_group::spec::{self, FamilySpecs};
-use crate::{Context, Reply, invalid};
+use crate::parameter_group::kind::ParameterGroupKind;
+use crate::parameter_group::spec::{self, FamilyParameterSpecs};
+use crate::{Reply, RequestContext, invalid};
 
 /// The values that users set in a group, by parameter name.
-type Settings = BTreeMap<String, ParameterSetting>;
+type UserParameterValues = BTreeMap<String, ParameterSetting>;
 
 const SOURCES: [&str; 3] = ["user", "system", "engine-default"];
 
 /// One engine parameter, with its value in a parameter group.
-struct Parameter<'a> {
+struct DescribedParameter<'a> {
     name: &'a str,
     /// The parameter's specification; none for a parameter that only AWS has.
     spec: Option<&'a ParameterSpec>,
-    rule: Rule,
+    rule: ParameterRule,
     value: Option<String>,
     source: &'static str,
     apply_method: ApplyMethod,
 }
 
 /// `DescribeDBParameters` and `DescribeDBClusterParameters`.
-pub(crate) async fn describe_parameters<G: GroupKind>(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe_parameters<G: ParameterGroupKind>(
+    context: &RequestContext<'_>,
+) -> Reply {
     let name = context.params.required(G::NAME)?;
     let group = find::<G>(context, name).await?;
     let record = group.stored.as_ref().map(|stored| stored.record.group());
     let settings = record.map(|group| &group.settings);
     let page = PageRequest::read(&context.params)?;
-    let filters = Filters::read(&context.params, &["parameter-name"])?;
+    let filters = DescribeFilters::read(&context.params, &["parameter-name"])?;
     let source = context.params.text("Source");
     if let Some(unknown) = source.filter(|source| !SOURCES.contains(source)) {
         return invalid(format!(
@@ -45,7 +47,7 @@ pub(crate) async fn describe_parameters<G: GroupKind>(context: &Context<'_>) -> 
             SOURCES.join(", ")
         ));
     }
-    let specs = FamilySpecs::read(context, &group.family).await?;
+    let specs = FamilyParameterSpecs::read(context, &group.family).await?;
     let mut parameters = in_group(&specs, settings);
     parameters.retain(|parameter| {
         source.is_none_or(|requested| requested == parameter.source)
@@ -56,22 +58,27 @@ pub(crate) async fn describe_parameters<G: GroupKind>(context: &Context<'_>) -> 
 }
 
 /// `DescribeEngineDefaultParameters` and `DescribeEngineDefaultClusterParameters`.
-pub(crate) async fn describe_defaults<G: GroupKind>(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe_defaults<G: ParameterGroupKind>(
+    context: &RequestContext<'_>,
+) -> Reply {
     let page = PageRequest::read(&context.params)?;
-    Filters::read(&context.params, &[])?;
+    DescribeFilters::read(&context.params, &[])?;
     let family = context.params.required("DBParameterGroupFamily")?;
-    check_family::<G>(&Engines::read(context).await?, family)?;
-    let specs = FamilySpecs::read(context, family).await?;
+    check_family::<G>(&AvailableEngines::read(context).await?, family)?;
+    let specs = FamilyParameterSpecs::read(context, family).await?;
     let page = page.cut(in_group(&specs, None), |parameter| {
         parameter.name.to_owned()
     });
-    let defaults = Element::new("EngineDefaults")
+    let defaults = XmlElement::new("EngineDefaults")
         .field("DBParameterGroupFamily", family)
         .with_all(page.into_result("Parameters", |parameter| to_element(&parameter)));
     Ok(vec![defaults])
 }
 
-fn in_group<'a>(specs: &'a FamilySpecs, settings: Option<&'a Settings>) -> Vec<Parameter<'a>> {
+fn in_group<'a>(
+    specs: &'a FamilyParameterSpecs,
+    settings: Option<&'a UserParameterValues>,
+) -> Vec<DescribedParameter<'a>> {
     let of = |name: &'a String| {
         let spec = specs.find(name);
         let set = settings.and_then(|settings| settings.get(name));
@@ -84,11 +91,11 @@ fn in_group<'a>(specs: &'a FamilySpecs, settings: Option<&'a Settings>) -> Vec<P
             (None, Some(default)) => (Some(default.value.to_owned()), "system"),
             (None, None) => (None, "engine-default"),
         };
-        Parameter {
+        DescribedParameter {
             name,
             spec,
             rule: spec.map_or(
-                Rule::Recorded("the installed engine does not have it"),
+                ParameterRule::Recorded("the installed engine does not have it"),
                 |spec| specs.rule(spec),
             ),
             value,
@@ -99,12 +106,12 @@ fn in_group<'a>(specs: &'a FamilySpecs, settings: Option<&'a Settings>) -> Vec<P
     let names: BTreeSet<&String> = specs
         .specs
         .keys()
-        .chain(settings.into_iter().flat_map(Settings::keys))
+        .chain(settings.into_iter().flat_map(UserParameterValues::keys))
         .collect();
     names.into_iter().map(of).collect()
 }
 
-fn to_element(parameter: &Parameter<'_>) -> Element {
+fn to_element(parameter: &DescribedParameter<'_>) -> XmlElement {
     let method = match parameter.apply_method {
         ApplyMethod::Immediate => "immediate",
         ApplyMethod::PendingReboot => "pending-reboot",
@@ -112,10 +119,10 @@ fn to_element(parameter: &Parameter<'_>) -> Element {
     let spec = parameter.spec;
     let own = spec.map_or("", |spec| &spec.description);
     let description = match parameter.rule {
-        Rule::Open | Rule::Words(..) | Rule::Also(_) => own.to_owned(),
-        Rule::Pinned(value, why) => format!("Always {value}: {why}. {own}"),
-        Rule::Recorded(why) => format!("Recorded, without effect: {why}. {own}"),
-        Rule::Owned(why) => format!("Not modifiable: {why}. {own}"),
+        ParameterRule::Open | ParameterRule::Words(..) | ParameterRule::Also(_) => own.to_owned(),
+        ParameterRule::Pinned(value, why) => format!("Always {value}: {why}. {own}"),
+        ParameterRule::Recorded(why) => format!("Recorded, without effect: {why}. {own}"),
+        ParameterRule::Owned(why) => format!("Not modifiable: {why}. {own}"),
     };
     let is_static = spec.is_some_and(|spec| spec.context != ParameterContext::Reload);
     let data_type = match spec.map(|spec| spec.data_type.as_str()) {
@@ -125,7 +132,7 @@ fn to_element(parameter: &Parameter<'_>) -> Element {
         Some("words") => "list",
         _ => "string",
     };
-    Element::new("Parameter")
+    XmlElement::new("Parameter")
         .field("ParameterName", parameter.name)
         .field_if("ParameterValue", parameter.value.as_ref())
         .field("Description", description.trim_end())
@@ -133,6 +140,9 @@ fn to_element(parameter: &Parameter<'_>) -> Element {
         .field("ApplyType", if is_static { "static" } else { "dynamic" })
         .field("DataType", data_type)
         .field_if("AllowedValues", spec.and_then(spec::allowed_values))
-        .field("IsModifiable", !matches!(parameter.rule, Rule::Owned(_)))
+        .field(
+            "IsModifiable",
+            !matches!(parameter.rule, ParameterRule::Owned(_)),
+        )
         .field("ApplyMethod", method)
 }

@@ -4,22 +4,22 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::{NodeId, ZoneName};
-use quorate_control::Stored;
-use quorate_rds::model::{EngineVersion, Host, ParameterContext, ParameterSpec};
+use quorate_control::StoredRecord;
+use quorate_rds::model::{EngineVersion, HostEngineList, ParameterContext, ParameterSpec};
 use quorate_rds::offerings::{
-    LIBRARIES_NOT_OFFERED, PRELOAD_LIBRARIES, Program, Rule, added_parameters, major_of,
-    program_version, rule_of,
+    EngineProgram, LIBRARIES_NOT_OFFERED, PRELOAD_LIBRARIES, ParameterRule, added_parameters,
+    major_of, program_version, rule_of,
 };
 
-use crate::engines::Engines;
-use crate::parameter_group::described::parameters_of;
-use crate::{Context, RdsError, Result};
+use crate::engines::AvailableEngines;
+use crate::parameter_group::engine_parameters::parameters_of;
+use crate::{RdsError, RequestContext, Result};
 
 pub(super) const PRELOAD_PARAMETERS: [&str; 2] =
     ["shared_preload_libraries", "session_preload_libraries"];
 
 /// The specifications of all parameters in one RDS parameter group family.
-pub(super) struct FamilySpecs {
+pub(super) struct FamilyParameterSpecs {
     /// The newest installed engine version of this parameter group family.
     pub(super) version: String,
     /// The parameters' specifications, by lower-case name.
@@ -32,9 +32,12 @@ pub(super) struct FamilySpecs {
     pub(super) is_aurora: bool,
 }
 
-impl FamilySpecs {
-    pub(super) async fn read(context: &Context<'_>, family: &str) -> Result<FamilySpecs> {
-        let engines = Engines::read(context).await?;
+impl FamilyParameterSpecs {
+    pub(super) async fn read(
+        context: &RequestContext<'_>,
+        family: &str,
+    ) -> Result<FamilyParameterSpecs> {
+        let engines = AvailableEngines::read(context).await?;
         let versions = engines.versions_of_family(&engines.running_family(family));
         let Some(version) = versions.first().copied() else {
             return Err(RdsError::InsufficientCapacity(format!(
@@ -42,10 +45,10 @@ impl FamilySpecs {
                 context.region.name
             )));
         };
-        let hosts: Vec<Stored<Host>> = context.list().await?;
+        let hosts: Vec<StoredRecord<HostEngineList>> = context.list().await?;
         let can_ignore = hosts.iter().all(|host| host.record.describes_engines);
         let of = |version: &&str| EngineVersion {
-            engine: Program::of_version(version).name().to_owned(),
+            engine: EngineProgram::of_version(version).name().to_owned(),
             version: program_version(version).to_owned(),
         };
         let described = parameters_of(
@@ -54,7 +57,7 @@ impl FamilySpecs {
             can_ignore,
         )
         .await?;
-        let program = Program::of_version(version);
+        let program = EngineProgram::of_version(version);
         let mut specs: BTreeMap<String, ParameterSpec> = BTreeMap::new();
         for spec in described
             .into_iter()
@@ -69,7 +72,7 @@ impl FamilySpecs {
         for (name, spec) in &mut specs {
             adjust(program, name, spec);
         }
-        Ok(FamilySpecs {
+        Ok(FamilyParameterSpecs {
             missing_libraries: missing_libraries(hosts, version),
             version: version.to_owned(),
             specs,
@@ -78,8 +81,8 @@ impl FamilySpecs {
         })
     }
 
-    pub(super) fn program(&self) -> Program {
-        Program::of_version(&self.version)
+    pub(super) fn program(&self) -> EngineProgram {
+        EngineProgram::of_version(&self.version)
     }
 
     /// Looks up a parameter's specification by its lower-case name. For MySQL, a hyphen in the name also matches an underscore.
@@ -94,16 +97,20 @@ impl FamilySpecs {
 
     /// Whether an engine parameter is passed on, ignored or refused. A free-text parameter is refused unless a rule explicitly
     /// allows it.
-    pub(super) fn rule(&self, spec: &ParameterSpec) -> Rule {
+    pub(super) fn rule(&self, spec: &ParameterSpec) -> ParameterRule {
         match rule_of(self.program(), &spec.name.to_ascii_lowercase()) {
-            Some(rule @ (Rule::Owned(_) | Rule::Recorded(_) | Rule::Pinned(..))) => rule,
+            Some(
+                rule @ (ParameterRule::Owned(_)
+                | ParameterRule::Recorded(_)
+                | ParameterRule::Pinned(..)),
+            ) => rule,
             _ if spec.context == ParameterContext::Internal => {
-                Rule::Owned("it is a fact about the engine, or is for its developers")
+                ParameterRule::Owned("it is a fact about the engine, or is for its developers")
             }
             None if spec.data_type == "string" => {
-                Rule::Owned("it may name a file, a program or a library of the host")
+                ParameterRule::Owned("it may name a file, a program or a library of the host")
             }
-            rule => rule.unwrap_or(Rule::Open),
+            rule => rule.unwrap_or(ParameterRule::Open),
         }
     }
 }
@@ -138,10 +145,10 @@ fn widen(spec: &mut ParameterSpec, other: ParameterSpec) {
 }
 
 /// Restricts or widens a parameter's allowed values to those of RDS, where they differ from the engine's.
-fn adjust(program: Program, name: &str, spec: &mut ParameterSpec) {
+fn adjust(program: EngineProgram, name: &str, spec: &mut ParameterSpec) {
     let (words, is_list) = match rule_of(program, name) {
-        Some(Rule::Words(words, is_list)) => (words.to_vec(), is_list),
-        Some(Rule::Also(values)) => {
+        Some(ParameterRule::Words(words, is_list)) => (words.to_vec(), is_list),
+        Some(ParameterRule::Also(values)) => {
             for value in values.iter().map(|value| (*value).to_owned()) {
                 let range = spec.range.as_ref().map(|_| (value.clone(), value.clone()));
                 let allowed = Vec::from_iter(range.is_none().then_some(value));
@@ -172,7 +179,7 @@ fn adjust(program: Program, name: &str, spec: &mut ParameterSpec) {
 
 /// The libraries that hosts of this version lack, with their zones.
 fn missing_libraries(
-    hosts: Vec<Stored<Host>>,
+    hosts: Vec<StoredRecord<HostEngineList>>,
     version: &str,
 ) -> BTreeMap<String, BTreeSet<ZoneName>> {
     let mut missing: BTreeMap<String, BTreeSet<ZoneName>> = BTreeMap::new();

@@ -1,15 +1,15 @@
 //! The permissions on a global cluster and its members.
 
 use quorate_rds::global::GlobalCluster;
-use quorate_wire::access::{Demand, Depth, Lookup, Need};
+use quorate_wire::access::{AllowRequirement, ContextDepth, OwnerLookup, RequiredPermission};
 use quorate_wire::model::Operations;
 
-use super::needs::{Gathered, on};
-use super::rules::Kind;
+use super::required::{PermissionCollector, on};
+use super::rules::ArnResourceKind;
 use crate::Result;
 use crate::model::{Op, member as m};
 
-impl Gathered<'_> {
+impl PermissionCollector<'_> {
     /// Adds the permissions on a global cluster and its primary. A new secondary copies the primary, and a switchover demotes it.
     pub(super) async fn add_global(&mut self, name: &str) -> Result<()> {
         let context = self.context;
@@ -28,7 +28,7 @@ impl Gathered<'_> {
             .flat_map(|it| &it.tags)
             .map(|tag| (&tag.key, &tag.value));
         self.own.push(
-            Need::new(
+            RequiredPermission::new(
                 format!("rds:{}", self.action.name()),
                 GlobalCluster::arn(context.account, &name),
             )
@@ -41,36 +41,51 @@ impl Gathered<'_> {
         match self.action {
             Op::CreateDBCluster => {
                 return self
-                    .add(self.action, Kind::Cluster, &primary, Lookup::Data)
+                    .add(
+                        self.action,
+                        ArnResourceKind::Cluster,
+                        &primary,
+                        OwnerLookup::Data,
+                    )
                     .await;
             }
             // In a failover with `AllowDataLoss`, the old primary's region may be lost. So do not ask it for the primary cluster's
             // tags.
             Op::FailoverGlobalCluster if context.params.flag(m::AllowDataLoss)? => {
-                self.add(self.action, Kind::Cluster, &primary, Lookup::Resource)
-                    .await?
+                self.add(
+                    self.action,
+                    ArnResourceKind::Cluster,
+                    &primary,
+                    OwnerLookup::Resource,
+                )
+                .await?
             }
             Op::FailoverGlobalCluster | Op::SwitchoverGlobalCluster => {
                 self.add_member(&primary).await?
             }
             _ => {}
         }
-        self.demand_from(first, Demand::NoDeny);
+        self.demand_from(first, AllowRequirement::NoDeny);
         Ok(())
     }
 
     /// Adds the IAM permission that the request needs on a global cluster's member cluster. If that is in another region, its tags
     /// are fetched only if the caller's policies may test them.
     pub(super) async fn add_member(&mut self, name: &str) -> Result<()> {
-        let arn = self.locate(Kind::Cluster, name)?;
+        let arn = self.locate(ArnResourceKind::Cluster, name)?;
         if arn.region == self.context.region.name {
             return self
-                .add(self.action, Kind::Cluster, name, Lookup::Resource)
+                .add(
+                    self.action,
+                    ArnResourceKind::Cluster,
+                    name,
+                    OwnerLookup::Resource,
+                )
                 .await;
         }
         let need = on(self.action, &arn).in_resource_region().via("rds");
-        self.own.push(if self.depth == Depth::Keys {
-            need.looked_up(Lookup::Resource)
+        self.own.push(if self.depth == ContextDepth::Keys {
+            need.looked_up(OwnerLookup::Resource)
         } else {
             need
         });

@@ -1,13 +1,13 @@
 //! The permissions that each action needs. Source: the Service Authorization Reference for RDS.
 
-mod deployments;
-mod facts;
+mod blue_green;
+mod condition_keys;
 mod global;
-mod needs;
 mod proxies;
+mod required;
 mod resource;
 mod rules;
 mod secrets;
 
-pub(super) use needs::needs;
+pub(super) use required::needs;
 pub use resource::complete;

@@ -1,17 +1,19 @@
 //! The permissions on a proxy's secrets, target group and target.
 
 use quorate_rds::proxies::Proxy;
-use quorate_wire::access::{Delegation, Demand, Lookup, Need, ServiceRole};
+use quorate_wire::access::{
+    AllowRequirement, OwnerLookup, RequiredPermission, RoleDelegation, ServiceRole,
+};
 use quorate_wire::model::Operations;
 
-use super::needs::Gathered;
-use super::rules::Kind;
+use super::required::PermissionCollector;
+use super::rules::ArnResourceKind;
 use crate::model::{Op, member as m};
 use crate::proxy::proxies::SECRETS_MAX;
-use crate::{Context, Result};
+use crate::{RequestContext, Result};
 
 /// The role with which the proxy will read its secrets.
-fn proxy_role(context: &Context<'_>) -> Result<Option<ServiceRole>> {
+fn proxy_role(context: &RequestContext<'_>) -> Result<Option<ServiceRole>> {
     let params = &context.params;
     let name = params
         .text(m::DBProxyName)
@@ -36,7 +38,7 @@ fn proxy_role(context: &Context<'_>) -> Result<Option<ServiceRole>> {
     }))
 }
 
-impl Gathered<'_> {
+impl PermissionCollector<'_> {
     /// A proxy logs in with its secrets, so the caller must be allowed to read them. A Deny on the proxy or its target also
     /// applies to its target group.
     pub(super) async fn add_proxy_parts(&mut self) -> Result<()> {
@@ -48,27 +50,28 @@ impl Gathered<'_> {
                 .into_iter()
                 .take(SECRETS_MAX);
             let secrets = entries.filter_map(|entry| entry.text("SecretArn"));
-            let role = proxy_role(self.context)?.map(Delegation::IfAllowed);
+            let role = proxy_role(self.context)?.map(RoleDelegation::IfAllowed);
             self.steps.extend(secrets.map(|arn| {
-                Need::new("secretsmanager:GetSecretValue", arn)
-                    .looked_up(Lookup::Data)
+                RequiredPermission::new("secretsmanager:GetSecretValue", arn)
+                    .looked_up(OwnerLookup::Data)
                     .delegated(role.clone())
             }));
         } else if self.action.signature().has(m::TargetGroupName) {
             let target = |member| params.list(member, "member").first().copied();
             for (kind, name) in [
-                (Kind::Proxy, params.text(m::DBProxyName)),
-                (Kind::Db, target(m::DBInstanceIdentifiers)),
-                (Kind::Cluster, target(m::DBClusterIdentifiers)),
+                (ArnResourceKind::Proxy, params.text(m::DBProxyName)),
+                (ArnResourceKind::Db, target(m::DBInstanceIdentifiers)),
+                (ArnResourceKind::Cluster, target(m::DBClusterIdentifiers)),
             ] {
                 if let Some(name) = name {
-                    self.add(self.action, kind, name, Lookup::Resource).await?;
+                    self.add(self.action, kind, name, OwnerLookup::Resource)
+                        .await?;
                 }
             }
         }
         let demand = match self.action {
-            Op::DescribeDBProxyTargetGroups => Demand::Sufficient,
-            _ => Demand::NoDeny,
+            Op::DescribeDBProxyTargetGroups => AllowRequirement::Sufficient,
+            _ => AllowRequirement::NoDeny,
         };
         self.demand_from(first, demand);
         Ok(())

@@ -3,44 +3,44 @@
 
 use quorate_base::{Arn, RegionName};
 use quorate_control::{CatalogError, View};
-use quorate_kms::Via;
+use quorate_kms::CallingService;
 use quorate_rds::clusters::model::{Cluster, ClusterSettings, ClusterSnapshot};
 use quorate_rds::model::{
-    Instance, InstanceBackup, Settings, Snapshot, cluster_named, id_of_cluster,
+    Instance, InstanceBackup, InstanceSettings, Snapshot, cluster_named, id_of_cluster,
 };
-use quorate_wire::access::{Lookup, Need};
+use quorate_wire::access::{OwnerLookup, RequiredPermission};
 use quorate_wire::tags::Tag;
 
-use super::facts::Facts;
-use super::rules::Kind;
+use super::condition_keys::RdsConditionKeys;
+use super::rules::ArnResourceKind;
 
-pub(super) const VIA: Via<'static> = Via {
+pub(super) const VIA: CallingService<'static> = CallingService {
     service: "rds",
     context: &[],
 };
 
-pub(super) struct Resource {
+pub(super) struct PolicyResource {
     pub(super) tags: Vec<Tag>,
-    pub(super) facts: Facts,
+    pub(super) facts: RdsConditionKeys,
     /// The id of the secret that has its master password.
     pub(super) secret: Option<String>,
     key: Option<String>,
 }
 
-impl Resource {
-    fn of_instance(settings: &Settings, tags: Vec<Tag>) -> Resource {
-        Resource {
+impl PolicyResource {
+    fn of_instance(settings: &InstanceSettings, tags: Vec<Tag>) -> PolicyResource {
+        PolicyResource {
             tags,
-            facts: Facts::of_instance(settings),
+            facts: RdsConditionKeys::of_instance(settings),
             secret: settings.master_secret.clone(),
             key: settings.recorded.key.clone(),
         }
     }
 
-    fn of_cluster(settings: &ClusterSettings, tags: Vec<Tag>) -> Resource {
-        Resource {
+    fn of_cluster(settings: &ClusterSettings, tags: Vec<Tag>) -> PolicyResource {
+        PolicyResource {
             tags,
-            facts: Facts::of_cluster(settings),
+            facts: RdsConditionKeys::of_cluster(settings),
             secret: settings.master_secret.clone(),
             key: settings.recorded.key.clone(),
         }
@@ -49,29 +49,29 @@ impl Resource {
     /// Finds a resource in the view. A Multi-AZ DB cluster and its snapshots are kept as those of an instance.
     pub(super) fn find(
         view: &View,
-        kind: Kind,
+        kind: ArnResourceKind,
         id: &str,
-    ) -> Result<Option<Resource>, CatalogError> {
-        let of_instance = |it: Instance| Resource::of_instance(&it.settings, it.tags);
+    ) -> Result<Option<PolicyResource>, CatalogError> {
+        let of_instance = |it: Instance| PolicyResource::of_instance(&it.settings, it.tags);
         let instance = |id: &str| {
             view.read(id)
                 .map(|found| found.map(|it| of_instance(it.record)))
         };
         let snapshot = |id: &str| {
             view.read::<Snapshot>(id).map(|found| {
-                found.map(|it| Resource::of_instance(&it.record.settings, it.record.tags))
+                found.map(|it| PolicyResource::of_instance(&it.record.settings, it.record.tags))
             })
         };
         Ok(match kind {
-            Kind::Db => {
+            ArnResourceKind::Db => {
                 let of_aurora = view
                     .find(|it: &Cluster| it.members.contains_key(id))?
                     .map(|it| {
                         let settings = &it.record.settings;
                         let member = &it.record.members[id];
-                        Resource {
-                            facts: Facts::of_member(settings, member),
-                            ..Resource::of_cluster(settings, member.tags.clone())
+                        PolicyResource {
+                            facts: RdsConditionKeys::of_member(settings, member),
+                            ..PolicyResource::of_cluster(settings, member.tags.clone())
                         }
                     });
                 let of_multi_az = view.find(|it: &Instance| {
@@ -83,49 +83,52 @@ impl Resource {
                     .or(of_multi_az.map(|it| of_instance(it.record)))
                     .or(instance(id)?)
             }
-            Kind::Cluster => view
+            ArnResourceKind::Cluster => view
                 .read::<Cluster>(id)?
-                .map(|it| Resource::of_cluster(&it.record.settings, it.record.tags))
+                .map(|it| PolicyResource::of_cluster(&it.record.settings, it.record.tags))
                 .or(instance(&id_of_cluster(id))?),
-            Kind::Snapshot => snapshot(id)?,
-            Kind::ClusterSnapshot => view
+            ArnResourceKind::Snapshot => snapshot(id)?,
+            ArnResourceKind::ClusterSnapshot => view
                 .read::<ClusterSnapshot>(id)?
-                .map(|it| Resource::of_cluster(&it.record.settings, it.record.tags))
+                .map(|it| PolicyResource::of_cluster(&it.record.settings, it.record.tags))
                 .or(snapshot(&id_of_cluster(id))?),
             _ => None,
         })
     }
 
     /// The KMS permissions needed to restore, copy or replicate this resource.
-    pub(super) fn key_needs(&self, view: &View) -> Result<Vec<Need>, CatalogError> {
-        VIA.source_needs(view, self.key.as_deref(), Via::ATTACH)
+    pub(super) fn key_needs(&self, view: &View) -> Result<Vec<RequiredPermission>, CatalogError> {
+        VIA.source_needs(view, self.key.as_deref(), CallingService::ATTACH)
     }
 }
 
 /// The automated backups of one instance or cluster.
-pub(super) struct Backups {
+pub(super) struct BackupPolicyResource {
     /// The last part of the automated backups' own ARN, as opposed to that of their source database.
     pub(super) own: String,
     /// The kind and name of the backups' source instance or cluster, which may be deleted.
-    pub(super) source: (Kind, String),
+    pub(super) source: (ArnResourceKind, String),
     /// The region that the backups were replicated from, if any.
     pub(super) region: Option<RegionName>,
     pub(super) is_retained: bool,
-    pub(super) resource: Resource,
+    pub(super) resource: PolicyResource,
 }
 
-impl Backups {
+impl BackupPolicyResource {
     /// Finds automated backups by their ARN, or by their source's resource id.
-    pub(super) fn find(view: &View, name: &str) -> Result<Option<Backups>, CatalogError> {
+    pub(super) fn find(
+        view: &View,
+        name: &str,
+    ) -> Result<Option<BackupPolicyResource>, CatalogError> {
         let is_meant = |id: &str| {
             id.eq_ignore_ascii_case(name) || name.ends_with(&InstanceBackup::resource(id))
         };
         let source_of = |id: &str| {
-            cluster_named(id).map_or((Kind::Db, id.to_owned()), |name| {
-                (Kind::Cluster, name.to_owned())
+            cluster_named(id).map_or((ArnResourceKind::Db, id.to_owned()), |name| {
+                (ArnResourceKind::Cluster, name.to_owned())
             })
         };
-        let live = |id: &str, source, resource| Backups {
+        let live = |id: &str, source, resource| BackupPolicyResource {
             own: InstanceBackup::resource(id),
             source,
             region: None,
@@ -133,7 +136,7 @@ impl Backups {
             resource,
         };
         if let Some(it) = view.find(|it: &Instance| is_meant(&it.resource_id))? {
-            let resource = Resource::of_instance(&it.record.settings, it.record.tags);
+            let resource = PolicyResource::of_instance(&it.record.settings, it.record.tags);
             return Ok(Some(live(
                 &it.record.resource_id,
                 source_of(&it.id),
@@ -141,10 +144,10 @@ impl Backups {
             )));
         }
         if let Some(it) = view.find(|it: &Cluster| is_meant(it.public_id()))? {
-            let resource = Resource::of_cluster(&it.record.settings, it.record.tags);
+            let resource = PolicyResource::of_cluster(&it.record.settings, it.record.tags);
             return Ok(Some(live(
                 &it.record.resource_id,
-                (Kind::Cluster, it.id),
+                (ArnResourceKind::Cluster, it.id),
                 resource,
             )));
         }
@@ -154,9 +157,11 @@ impl Backups {
             .find(|it| is_meant(&it.id));
         Ok(stored.and_then(|it| {
             let kept = it.record.retained?;
-            let resource =
-                Resource::of_instance(&kept.settings, kept.settings.recorded.backup_tags.clone());
-            Some(Backups {
+            let resource = PolicyResource::of_instance(
+                &kept.settings,
+                kept.settings.recorded.backup_tags.clone(),
+            );
+            Some(BackupPolicyResource {
                 region: kept.region,
                 is_retained: true,
                 ..live(&it.id, source_of(&kept.instance), resource)
@@ -165,7 +170,11 @@ impl Backups {
     }
 }
 
-pub(super) fn with_tags(need: Need, kind: Kind, tags: &[Tag]) -> Need {
+pub(super) fn with_tags(
+    need: RequiredPermission,
+    kind: ArnResourceKind,
+    tags: &[Tag],
+) -> RequiredPermission {
     let pairs = || tags.iter().map(|tag| (&tag.key, &tag.value));
     kind.tag_prefix()
         .into_iter()
@@ -174,9 +183,9 @@ pub(super) fn with_tags(need: Need, kind: Kind, tags: &[Tag]) -> Need {
         })
 }
 
-pub(super) fn kind_and_id(arn: &Arn) -> Option<(Kind, &str)> {
+pub(super) fn kind_and_id(arn: &Arn) -> Option<(ArnResourceKind, &str)> {
     let (word, id) = arn.resource.split_once(':')?;
-    Some((Kind::parse(word)?, id))
+    Some((ArnResourceKind::parse(word)?, id))
 }
 
 /// Completes a required permission by looking up one of this region's instances, clusters or snapshots.
@@ -186,17 +195,17 @@ pub(super) fn kind_and_id(arn: &Arn) -> Option<(Kind, &str)> {
 pub fn complete(
     view: &View,
     arn: &Arn,
-    need: Need,
-    lookup: Lookup,
-) -> Result<Vec<Need>, CatalogError> {
+    need: RequiredPermission,
+    lookup: OwnerLookup,
+) -> Result<Vec<RequiredPermission>, CatalogError> {
     let Some((kind, id)) = kind_and_id(arn) else {
         return Ok(vec![need]);
     };
-    let Some(resource) = Resource::find(view, kind, id)? else {
+    let Some(resource) = PolicyResource::find(view, kind, id)? else {
         return Ok(vec![need]);
     };
     let mut needs = vec![resource.facts.add_to(with_tags(need, kind, &resource.tags))];
-    if lookup == Lookup::Data {
+    if lookup == OwnerLookup::Data {
         needs.extend(resource.key_needs(view)?);
     }
     Ok(needs)

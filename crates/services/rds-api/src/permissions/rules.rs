@@ -1,14 +1,14 @@
 //! For each RDS action, the request parameters that name the resources on which IAM must authorize it.
 
-use quorate_wire::access::Demand;
-use quorate_wire::access::keys::{KeyPrefix, rds};
-use quorate_wire::query_rules::Rule;
+use quorate_wire::access::AllowRequirement;
+use quorate_wire::access::condition_keys::{ConditionKeyPrefix, rds};
+use quorate_wire::query_authorization::ResourceParameterRule;
 
 use crate::model::{Op, member as m};
 
 /// The kinds of RDS resource that an ARN can name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum ArnResourceKind {
     Db,
     Cluster,
     Snapshot,
@@ -26,64 +26,64 @@ pub(super) enum Kind {
     Deployment,
 }
 
-impl Kind {
-    pub(super) fn tag_prefix(self) -> Option<KeyPrefix> {
+impl ArnResourceKind {
+    pub(super) fn tag_prefix(self) -> Option<ConditionKeyPrefix> {
         Some(match self {
-            Kind::Db => rds::DbTag,
-            Kind::Cluster => rds::ClusterTag,
-            Kind::Snapshot => rds::SnapshotTag,
-            Kind::ClusterSnapshot => rds::ClusterSnapshotTag,
-            Kind::SubnetGroup => rds::SubgrpTag,
-            Kind::Parameters => rds::PgTag,
-            Kind::ClusterParameters => rds::ClusterPgTag,
-            Kind::Options => rds::OgTag,
-            Kind::Subscription => rds::EsTag,
-            Kind::AutoBackup
-            | Kind::Endpoint
-            | Kind::Proxy
-            | Kind::ProxyEndpoint
-            | Kind::Deployment
-            | Kind::TargetGroup => return None,
+            ArnResourceKind::Db => rds::DbTag,
+            ArnResourceKind::Cluster => rds::ClusterTag,
+            ArnResourceKind::Snapshot => rds::SnapshotTag,
+            ArnResourceKind::ClusterSnapshot => rds::ClusterSnapshotTag,
+            ArnResourceKind::SubnetGroup => rds::SubgrpTag,
+            ArnResourceKind::Parameters => rds::PgTag,
+            ArnResourceKind::ClusterParameters => rds::ClusterPgTag,
+            ArnResourceKind::Options => rds::OgTag,
+            ArnResourceKind::Subscription => rds::EsTag,
+            ArnResourceKind::AutoBackup
+            | ArnResourceKind::Endpoint
+            | ArnResourceKind::Proxy
+            | ArnResourceKind::ProxyEndpoint
+            | ArnResourceKind::Deployment
+            | ArnResourceKind::TargetGroup => return None,
         })
     }
 
     pub(super) fn word(self) -> &'static str {
         match self {
-            Kind::Db => "db",
-            Kind::Cluster => "cluster",
-            Kind::Snapshot => "snapshot",
-            Kind::ClusterSnapshot => "cluster-snapshot",
-            Kind::AutoBackup => "auto-backup",
-            Kind::Endpoint => "cluster-endpoint",
-            Kind::SubnetGroup => "subgrp",
-            Kind::Parameters => "pg",
-            Kind::ClusterParameters => "cluster-pg",
-            Kind::Options => "og",
-            Kind::Subscription => "es",
-            Kind::Proxy => "db-proxy",
-            Kind::ProxyEndpoint => "db-proxy-endpoint",
-            Kind::TargetGroup => "target-group",
-            Kind::Deployment => "deployment",
+            ArnResourceKind::Db => "db",
+            ArnResourceKind::Cluster => "cluster",
+            ArnResourceKind::Snapshot => "snapshot",
+            ArnResourceKind::ClusterSnapshot => "cluster-snapshot",
+            ArnResourceKind::AutoBackup => "auto-backup",
+            ArnResourceKind::Endpoint => "cluster-endpoint",
+            ArnResourceKind::SubnetGroup => "subgrp",
+            ArnResourceKind::Parameters => "pg",
+            ArnResourceKind::ClusterParameters => "cluster-pg",
+            ArnResourceKind::Options => "og",
+            ArnResourceKind::Subscription => "es",
+            ArnResourceKind::Proxy => "db-proxy",
+            ArnResourceKind::ProxyEndpoint => "db-proxy-endpoint",
+            ArnResourceKind::TargetGroup => "target-group",
+            ArnResourceKind::Deployment => "deployment",
         }
     }
 
-    pub(super) fn parse(word: &str) -> Option<Kind> {
+    pub(super) fn parse(word: &str) -> Option<ArnResourceKind> {
         [
-            Kind::Db,
-            Kind::Cluster,
-            Kind::Snapshot,
-            Kind::ClusterSnapshot,
-            Kind::AutoBackup,
-            Kind::Endpoint,
-            Kind::SubnetGroup,
-            Kind::Parameters,
-            Kind::ClusterParameters,
-            Kind::Options,
-            Kind::Subscription,
-            Kind::Proxy,
-            Kind::ProxyEndpoint,
-            Kind::TargetGroup,
-            Kind::Deployment,
+            ArnResourceKind::Db,
+            ArnResourceKind::Cluster,
+            ArnResourceKind::Snapshot,
+            ArnResourceKind::ClusterSnapshot,
+            ArnResourceKind::AutoBackup,
+            ArnResourceKind::Endpoint,
+            ArnResourceKind::SubnetGroup,
+            ArnResourceKind::Parameters,
+            ArnResourceKind::ClusterParameters,
+            ArnResourceKind::Options,
+            ArnResourceKind::Subscription,
+            ArnResourceKind::Proxy,
+            ArnResourceKind::ProxyEndpoint,
+            ArnResourceKind::TargetGroup,
+            ArnResourceKind::Deployment,
         ]
         .into_iter()
         .find(|kind| kind.word() == word)
@@ -92,14 +92,14 @@ impl Kind {
 
 /// How an action uses the resource in one request parameter. If the parameter is an ARN, that determines the resource's kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Use {
-    Plain(Kind),
+pub(super) enum IamResourceUse {
+    Plain(ArnResourceKind),
     /// The named resource's data is restored, copied or replicated.
-    Source(Kind),
+    Source(ArnResourceKind),
     /// The resource is created as a side effect, which needs permission for this other action.
-    Creates(Kind, Op),
+    Creates(ArnResourceKind, Op),
     /// AWS authorizes the action on this resource too, and earlier Quorate releases did not.
-    Further(Kind),
+    Further(ArnResourceKind),
     /// The request parameter names automated backups, by their ARN or by a resource id.
     Backups,
     /// A global cluster, whose ARN has no region.
@@ -107,7 +107,7 @@ pub(super) enum Use {
     /// A cluster of a global cluster, in any region.
     GlobalMember,
     /// The request parameter names an IAM role that is passed to RDS.
-    Role(Demand),
+    Role(AllowRequirement),
 }
 
 /// Request parameters of DB instances that requests about clusters must not have. Multi-AZ DB clusters use the handlers of
@@ -130,35 +130,47 @@ pub(super) const OF_INSTANCES: &[&str] = &[
 
 /// The authorization rule for the groups and IAM roles that an action's settings can name. It is empty for actions that set no
 /// settings.
-pub(super) fn settings(action: Op) -> Rule<Use> {
+pub(super) fn settings(action: Op) -> ResourceParameterRule<IamResourceUse> {
     let mut rule = match action {
         Op::CreateDBInstance
         | Op::CreateDBInstanceReadReplica
         | Op::ModifyDBInstance
         | Op::RestoreDBInstanceFromDBSnapshot
         | Op::RestoreDBInstanceToPointInTime => vec![
-            (m::DBParameterGroupName, Use::Plain(Kind::Parameters)),
-            (m::OptionGroupName, Use::Plain(Kind::Options)),
+            (
+                m::DBParameterGroupName,
+                IamResourceUse::Plain(ArnResourceKind::Parameters),
+            ),
+            (
+                m::OptionGroupName,
+                IamResourceUse::Plain(ArnResourceKind::Options),
+            ),
         ],
         Op::CreateDBCluster
         | Op::ModifyDBCluster
         | Op::RestoreDBClusterFromSnapshot
         | Op::RestoreDBClusterToPointInTime => vec![(
             m::DBClusterParameterGroupName,
-            Use::Plain(Kind::ClusterParameters),
+            IamResourceUse::Plain(ArnResourceKind::ClusterParameters),
         )],
         _ => return Vec::new(),
     };
     rule.extend([
-        (m::DBSubnetGroupName, Use::Plain(Kind::SubnetGroup)),
-        (m::MonitoringRoleArn, Use::Role(Demand::Allow)),
+        (
+            m::DBSubnetGroupName,
+            IamResourceUse::Plain(ArnResourceKind::SubnetGroup),
+        ),
+        (
+            m::MonitoringRoleArn,
+            IamResourceUse::Role(AllowRequirement::Allow),
+        ),
     ]);
     rule
 }
 
 #[rustfmt::skip]
-pub(super) fn resources(action: Op) -> Rule<Use> {
-    use {Kind::*, Use::*};
+pub(super) fn resources(action: Op) -> ResourceParameterRule<IamResourceUse> {
+    use {ArnResourceKind::*, IamResourceUse::*};
     match action {
         Op::CreateDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::DBClusterIdentifier, Plain(Cluster))],
         Op::CreateDBInstanceReadReplica => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::SourceDBInstanceIdentifier, Source(Db)),
@@ -171,8 +183,8 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
         Op::DeleteDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::FinalDBSnapshotIdentifier, Creates(Snapshot, Op::CreateDBSnapshot))],
         Op::RestoreDBInstanceFromDBSnapshot => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::DBSnapshotIdentifier, Source(Snapshot)),
             (m::DBClusterSnapshotIdentifier, Source(ClusterSnapshot))],
-        Op::AddRoleToDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(Demand::Allow))],
-        Op::RemoveRoleFromDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(Demand::AllowIfStrict))],
+        Op::AddRoleToDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(AllowRequirement::Allow))],
+        Op::RemoveRoleFromDBInstance => vec![(m::DBInstanceIdentifier, Plain(Db)), (m::RoleArn, Role(AllowRequirement::AllowIfStrict))],
         Op::DeleteDBInstanceAutomatedBackup => vec![(m::DbiResourceId, Backups)],
         Op::RestoreDBInstanceToPointInTime => vec![(m::TargetDBInstanceIdentifier, Plain(Db)),
             (m::SourceDBInstanceIdentifier, Source(Db)), (m::SourceDbiResourceId, Backups), (m::SourceDBInstanceAutomatedBackupsArn, Backups)],
@@ -191,8 +203,8 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
             (m::DBInstanceParameterGroupName, Plain(Parameters))],
         Op::DeleteDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)),
             (m::FinalDBSnapshotIdentifier, Creates(ClusterSnapshot, Op::CreateDBClusterSnapshot)), (m::FinalDBSnapshotIdentifier, Further(ClusterSnapshot))],
-        Op::AddRoleToDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(Demand::Allow))],
-        Op::RemoveRoleFromDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(Demand::AllowIfStrict))],
+        Op::AddRoleToDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(AllowRequirement::Allow))],
+        Op::RemoveRoleFromDBCluster => vec![(m::DBClusterIdentifier, Plain(Cluster)), (m::RoleArn, Role(AllowRequirement::AllowIfStrict))],
         Op::RestoreDBClusterFromSnapshot => vec![(m::DBClusterIdentifier, Plain(Cluster)),
             (m::SnapshotIdentifier, Source(ClusterSnapshot)), (m::DBClusterSnapshotIdentifier, Source(ClusterSnapshot))],
         Op::RestoreDBClusterToPointInTime => vec![(m::DBClusterIdentifier, Plain(Cluster)),
@@ -219,7 +231,7 @@ pub(super) fn resources(action: Op) -> Rule<Use> {
         Op::CreateOptionGroup | Op::DescribeOptionGroups | Op::ModifyOptionGroup | Op::DeleteOptionGroup => vec![(m::OptionGroupName, Plain(Options))],
         Op::CreateEventSubscription | Op::DescribeEventSubscriptions | Op::ModifyEventSubscription | Op::DeleteEventSubscription
             | Op::AddSourceIdentifierToSubscription | Op::RemoveSourceIdentifierFromSubscription => vec![(m::SubscriptionName, Plain(Subscription))],
-        Op::CreateDBProxy | Op::ModifyDBProxy => vec![(m::DBProxyName, Plain(Proxy)), (m::RoleArn, Role(Demand::Allow))],
+        Op::CreateDBProxy | Op::ModifyDBProxy => vec![(m::DBProxyName, Plain(Proxy)), (m::RoleArn, Role(AllowRequirement::Allow))],
         Op::DescribeDBProxies | Op::DeleteDBProxy => vec![(m::DBProxyName, Plain(Proxy))],
         Op::CreateDBProxyEndpoint | Op::DescribeDBProxyEndpoints => vec![(m::DBProxyEndpointName, Plain(ProxyEndpoint)), (m::DBProxyName, Plain(Proxy))],
         Op::ModifyDBProxyEndpoint | Op::DeleteDBProxyEndpoint => vec![(m::DBProxyEndpointName, Plain(ProxyEndpoint))],

@@ -1,23 +1,25 @@
 //! The permissions on KMS keys and on the secret of a managed master password.
 
-use quorate_kms::Via;
-use quorate_wire::access::{Demand, Lookup, Need, keys, with_tagging};
+use quorate_kms::CallingService;
+use quorate_wire::access::{
+    AllowRequirement, OwnerLookup, RequiredPermission, condition_keys, with_tagging,
+};
 use quorate_wire::frame::TagMap;
 use quorate_wire::model::Operations;
 
-use super::needs::Gathered;
-use super::resource::{Resource, VIA, kind_and_id};
-use super::rules::Kind;
+use super::required::PermissionCollector;
+use super::resource::{PolicyResource, VIA, kind_and_id};
+use super::rules::ArnResourceKind;
 use crate::Result;
 use crate::model::{Op, member as m};
 
-impl Gathered<'_> {
+impl PermissionCollector<'_> {
     /// Adds the rotation of a managed master password's secret.
     pub(super) async fn add_rotation(&mut self) -> Result<()> {
         let context = self.context;
         let (kind, member) = match self.action {
-            Op::ModifyDBInstance => (Kind::Db, m::DBInstanceIdentifier),
-            Op::ModifyDBCluster => (Kind::Cluster, m::DBClusterIdentifier),
+            Op::ModifyDBInstance => (ArnResourceKind::Db, m::DBInstanceIdentifier),
+            Op::ModifyDBCluster => (ArnResourceKind::Cluster, m::DBClusterIdentifier),
             _ => return Ok(()),
         };
         if !context.params.flag(m::RotateMasterUserPassword)? {
@@ -25,14 +27,14 @@ impl Gathered<'_> {
         }
         let arn = self.locate(kind, context.params.text(member).unwrap_or_default())?;
         let (kind, id) = kind_and_id(&arn).unwrap_or((kind, ""));
-        let resource = Resource::find(context.catalog().current_view().await?, kind, id)?;
+        let resource = PolicyResource::find(context.catalog().current_view().await?, kind, id)?;
         self.steps
             .extend(resource.and_then(|it| it.secret).map(|id| {
                 let secret = quorate_secrets::arn(&context.region.name, context.account, &id);
-                Need::new("secretsmanager:RotateSecret", secret)
+                RequiredPermission::new("secretsmanager:RotateSecret", secret)
                     .via("rds")
-                    .demanding(Demand::AllowIfStrict)
-                    .looked_up(Lookup::Resource)
+                    .demanding(AllowRequirement::AllowIfStrict)
+                    .looked_up(OwnerLookup::Resource)
             }));
         Ok(())
     }
@@ -46,14 +48,14 @@ impl Gathered<'_> {
             self.steps.extend(VIA.needs(
                 context.catalog().view(),
                 params.text(member),
-                Via::ATTACH,
+                CallingService::ATTACH,
             )?);
         }
         let (region, account) = (context.region.name.as_str(), context.account.as_str());
         if params.flag(m::StorageEncrypted)? {
             let key = params.text(m::KmsKeyId);
             self.steps
-                .extend(VIA.default_key_needs(region, account, key, Via::ATTACH));
+                .extend(VIA.default_key_needs(region, account, key, CallingService::ATTACH));
         }
         if params.flag(m::ManageMasterUserPassword)? {
             let (name, arn_tag) = if self.action.name().contains("Cluster") {
@@ -62,7 +64,7 @@ impl Gathered<'_> {
                 ("rds!db-*", "aws:rds:primaryDBInstanceArn")
             };
             let arn = quorate_secrets::arn(&context.region.name, context.account, name);
-            let via = Via {
+            let via = CallingService {
                 service: "secretsmanager",
                 context: &[("SecretARN", &arn)],
             };
@@ -74,10 +76,10 @@ impl Gathered<'_> {
                 .extend(via.source_needs(context.catalog().view(), key, &writes)?);
             self.steps
                 .extend(via.default_key_needs(region, account, key, &writes));
-            let creation = Need::new("secretsmanager:CreateSecret", &arn)
-                .key(keys::secretsmanager::Name, [name])
+            let creation = RequiredPermission::new("secretsmanager:CreateSecret", &arn)
+                .key(condition_keys::secretsmanager::Name, [name])
                 .key(
-                    keys::secretsmanager::KmsKeyId,
+                    condition_keys::secretsmanager::KmsKeyId,
                     params.text(m::MasterUserSecretKmsKeyId),
                 );
             let mut tags =
@@ -89,7 +91,9 @@ impl Gathered<'_> {
                     .map(|it| (arn_tag.to_owned(), it.resource.clone())),
             );
             self.steps.extend(with_tagging(
-                creation.via("rds").demanding(Demand::AllowIfStrict),
+                creation
+                    .via("rds")
+                    .demanding(AllowRequirement::AllowIfStrict),
                 &tags,
                 &[],
             ));

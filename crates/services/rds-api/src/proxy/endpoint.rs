@@ -1,19 +1,19 @@
 //! A DB proxy's additional endpoints. Their names are unique in a region.
 
-use quorate_control::{Stored, retry};
+use quorate_control::{StoredRecord, retry};
 use quorate_rds::proxies::{Proxy, ProxyEndpoint};
 use quorate_wire::page::PageRequest;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
 use super::request::{choice, new_endpoint, strings};
 use super::store;
-use crate::{Context, RdsError, Reply, Result, identifier, invalid};
+use crate::{RdsError, Reply, RequestContext, Result, identifier, invalid};
 
 const NAME: &str = "DBProxyEndpointName";
 const ENDPOINTS_MAX: usize = 20;
 
 /// `CreateDBProxyEndpoint`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let name = identifier::new_id(&context.params, NAME)?;
     let is_read_only =
         choice(&context.params, "TargetRole", &["READ_WRITE", "READ_ONLY"])? == "READ_ONLY";
@@ -40,7 +40,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
 }
 
 /// `ModifyDBProxyEndpoint`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     retry(|| async {
         let (stored, old_name) = find(context).await?;
         let name = identifier::other_id(&context.params, "NewDBProxyEndpointName")?
@@ -67,7 +67,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 }
 
 /// `DeleteDBProxyEndpoint`.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     retry(|| async {
         let (stored, name) = find(context).await?;
         let mut proxy = stored.record.clone();
@@ -88,7 +88,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 }
 
 /// `DescribeDBProxyEndpoints`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let proxies = store::select(context).await?;
     let requested = context.params.text(NAME);
     let all = proxies
@@ -107,7 +107,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     }))
 }
 
-async fn owner(context: &Context<'_>, name: &str) -> Result<Option<Stored<Proxy>>> {
+async fn owner(context: &RequestContext<'_>, name: &str) -> Result<Option<StoredRecord<Proxy>>> {
     if name == Proxy::DEFAULT {
         return invalid("The default endpoint is created, changed and deleted with its DB proxy.");
     }
@@ -118,7 +118,7 @@ async fn owner(context: &Context<'_>, name: &str) -> Result<Option<Stored<Proxy>
         .find(|it| it.record.endpoints.contains_key(name)))
 }
 
-async fn find(context: &Context<'_>) -> Result<(Stored<Proxy>, String)> {
+async fn find(context: &RequestContext<'_>) -> Result<(StoredRecord<Proxy>, String)> {
     let name = context.params.required(NAME)?.to_ascii_lowercase();
     match owner(context, &name).await? {
         Some(stored) => Ok((stored, name)),
@@ -126,7 +126,7 @@ async fn find(context: &Context<'_>) -> Result<(Stored<Proxy>, String)> {
     }
 }
 
-async fn check_name_is_free(context: &Context<'_>, name: &str) -> Result<()> {
+async fn check_name_is_free(context: &RequestContext<'_>, name: &str) -> Result<()> {
     owner(context, name).await?.map_or(Ok(()), |_| {
         Err(RdsError::ProxyEndpointAlreadyExists(name.to_owned()))
     })
@@ -134,12 +134,12 @@ async fn check_name_is_free(context: &Context<'_>, name: &str) -> Result<()> {
 
 /// The response fields that a proxy shares with its default endpoint.
 pub(super) fn common_members(
-    context: &Context<'_>,
-    element: Element,
+    context: &RequestContext<'_>,
+    element: XmlElement,
     proxy_name: &str,
     proxy: &Proxy,
     name: &str,
-) -> Element {
+) -> XmlElement {
     let ProxyEndpoint {
         network,
         at,
@@ -149,12 +149,16 @@ pub(super) fn common_members(
     element
         .field("DBProxyName", proxy_name)
         .field("VpcId", &network.vpc)
-        .with(Element::texts(
+        .with(XmlElement::texts(
             "VpcSecurityGroupIds",
             "member",
             &network.security_groups,
         ))
-        .with(Element::texts("VpcSubnetIds", "member", &network.subnets))
+        .with(XmlElement::texts(
+            "VpcSubnetIds",
+            "member",
+            &network.subnets,
+        ))
         .field(
             "Endpoint",
             context.address(
@@ -168,14 +172,14 @@ pub(super) fn common_members(
 }
 
 fn element(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     tag: &'static str,
     proxy_name: &str,
     proxy: &Proxy,
     name: &str,
-) -> Element {
+) -> XmlElement {
     let endpoint = &proxy.endpoints[name];
-    common_members(context, Element::new(tag), proxy_name, proxy, name)
+    common_members(context, XmlElement::new(tag), proxy_name, proxy, name)
         .field(NAME, name)
         .field(
             "DBProxyEndpointArn",

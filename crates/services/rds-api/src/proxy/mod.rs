@@ -2,8 +2,8 @@
 //! `modifying`.
 
 pub(crate) mod endpoint;
-pub(crate) mod group;
 pub(crate) mod proxies;
 mod request;
 mod store;
 pub(crate) mod target;
+pub(crate) mod target_group;

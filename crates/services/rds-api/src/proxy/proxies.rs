@@ -4,19 +4,19 @@ use quorate_base::{Arn, UnixMillis};
 use quorate_control::retry;
 use quorate_rds::proxies::{EngineFamily, Proxy, ProxyAuth};
 use quorate_wire::page::PageRequest;
-use quorate_wire::query::Params;
-use quorate_wire::xml::Element;
+use quorate_wire::query::QueryParams;
+use quorate_wire::xml::XmlElement;
 
 use super::request::{choice, new_endpoint, new_resource_id, number, strings};
-use super::{endpoint, group, store};
-use crate::{Context, RdsError, Reply, Result, identifier, invalid};
+use super::{endpoint, store, target_group};
+use crate::{RdsError, Reply, RequestContext, Result, identifier, invalid};
 
 /// The most DB proxies in a region. Each has a thread in every gateway. AWS's default quota is 20.
 const PROXIES_MAX: usize = 200;
 pub(crate) const SECRETS_MAX: usize = 200;
 
 /// `CreateDBProxy`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = identifier::new_id(params, "DBProxyName")?;
     let requested = params.required("EngineFamily")?;
@@ -36,7 +36,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         debug_logging: false,
         updated_at: UnixMillis::now(),
         tags: context.tags()?,
-        group: group::new(),
+        group: target_group::new(),
         endpoints: Default::default(),
     };
     apply(context, &mut proxy)?;
@@ -67,7 +67,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
 }
 
 /// `ModifyDBProxy`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     retry(|| async {
         let stored = store::find(context).await?;
         let name = identifier::other_id(&context.params, "NewDBProxyName")?
@@ -95,7 +95,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 }
 
 /// `DeleteDBProxy`.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     retry(|| async {
         let stored = store::find(context).await?;
         store::write(context, Some(&stored), None).await?;
@@ -111,7 +111,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 }
 
 /// `DescribeDBProxies`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let page =
         PageRequest::read(&context.params)?.cut(store::select(context).await?, |it| it.id.clone());
     Ok(page.into_result("DBProxies", |it| {
@@ -119,14 +119,14 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     }))
 }
 
-async fn check_name_is_free(context: &Context<'_>, name: &str) -> Result<()> {
+async fn check_name_is_free(context: &RequestContext<'_>, name: &str) -> Result<()> {
     context
         .read::<Proxy>(name)
         .await?
         .map_or(Ok(()), |taken| Err(RdsError::ProxyAlreadyExists(taken.id)))
 }
 
-fn apply(context: &Context<'_>, proxy: &mut Proxy) -> Result<()> {
+fn apply(context: &RequestContext<'_>, proxy: &mut Proxy) -> Result<()> {
     let params = &context.params;
     let entries = params.structures("Auth", "member");
     if !entries.is_empty() {
@@ -154,7 +154,11 @@ fn apply(context: &Context<'_>, proxy: &mut Proxy) -> Result<()> {
     Ok(())
 }
 
-fn auth(context: &Context<'_>, entry: &Params<'_>, family: EngineFamily) -> Result<ProxyAuth> {
+fn auth(
+    context: &RequestContext<'_>,
+    entry: &QueryParams<'_>,
+    family: EngineFamily,
+) -> Result<ProxyAuth> {
     choice(entry, "AuthScheme", &["SECRETS"])?;
     let secret_arn = entry.required("SecretArn")?.to_owned();
     if !secret_arn
@@ -177,19 +181,19 @@ fn auth(context: &Context<'_>, entry: &Params<'_>, family: EngineFamily) -> Resu
 }
 
 fn element(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     tag: &'static str,
     name: &str,
     proxy: &Proxy,
     status: &str,
-) -> Element {
-    endpoint::common_members(context, Element::new(tag), name, proxy, Proxy::DEFAULT)
+) -> XmlElement {
+    endpoint::common_members(context, XmlElement::new(tag), name, proxy, Proxy::DEFAULT)
         .field("DBProxyArn", context.arn("db-proxy", &proxy.resource_id))
         .field("Status", status)
         .field("EngineFamily", proxy.family.as_str())
         .field("DefaultAuthScheme", "NONE")
-        .with(Element::list("Auth", &proxy.auth, |auth| {
-            Element::new("member")
+        .with(XmlElement::list("Auth", &proxy.auth, |auth| {
+            XmlElement::new("member")
                 .field_if("Description", auth.description.as_ref())
                 .field_if("UserName", auth.user_name.as_ref())
                 .field("AuthScheme", "SECRETS")

@@ -3,18 +3,18 @@
 use std::ops::RangeInclusive;
 
 use quorate_base::UnixMillis;
-use quorate_rds::proxies::{EngineFamily, Network, ProxyEndpoint};
-use quorate_wire::query::Params;
+use quorate_rds::proxies::{EngineFamily, ProxyEndpoint, ProxyNetworkSettings};
+use quorate_wire::query::QueryParams;
 use quorate_wire::subnets::OWN_VPC;
 
-use crate::{Context, Result, invalid, subnet_group};
+use crate::{RequestContext, Result, invalid, subnet_group};
 
 pub(super) fn new_resource_id(prefix: &str) -> String {
     format!("{prefix}-0{:016x}", rand::random::<u64>())
 }
 
 pub(super) fn number(
-    params: &Params<'_>,
+    params: &QueryParams<'_>,
     name: &str,
     range: RangeInclusive<u32>,
 ) -> Result<Option<u32>> {
@@ -30,14 +30,18 @@ pub(super) fn number(
 }
 
 /// Reads a request parameter that must be one of `values`; the first is the default.
-pub(super) fn choice<'a>(params: &Params<'a>, name: &str, values: &[&'a str]) -> Result<&'a str> {
+pub(super) fn choice<'a>(
+    params: &QueryParams<'a>,
+    name: &str,
+    values: &[&'a str],
+) -> Result<&'a str> {
     match params.text_or(name, values[0]) {
         value if values.contains(&value) => Ok(value),
         _ => invalid(format!("{name} must be one of: {}.", values.join(", "))),
     }
 }
 
-pub(super) fn strings(params: &Params<'_>, name: &str) -> Option<Vec<String>> {
+pub(super) fn strings(params: &QueryParams<'_>, name: &str) -> Option<Vec<String>> {
     Some(
         params
             .texts(name, "member")?
@@ -49,14 +53,14 @@ pub(super) fn strings(params: &Params<'_>, name: &str) -> Option<Vec<String>> {
 
 /// A read/write endpoint in the request's subnets. It reserves an address.
 pub(super) async fn new_endpoint(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     family: EngineFamily,
 ) -> Result<ProxyEndpoint> {
     let subnets = context.params.list("VpcSubnetIds", "member");
     if subnets.len() < 2 {
         return invalid("VpcSubnetIds must have at least two subnets.");
     }
-    let network = Network {
+    let network = ProxyNetworkSettings {
         vpc: subnet_group::place(context, &subnets)
             .await?
             .vpc

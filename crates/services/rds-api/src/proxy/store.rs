@@ -1,12 +1,12 @@
 //! Reads a proxy's record, and writes it with its rows of the endpoint table.
 
-use quorate_control::{Endpoint, EndpointProtocol, Stored, Txn};
+use quorate_control::{Endpoint, EndpointProtocol, StoredRecord, Txn};
 use quorate_rds::proxies::Proxy;
 
-use crate::{Context, RdsError, Result, ports};
+use crate::{RdsError, RequestContext, Result, ports};
 
 /// The proxy that `DBProxyName` names. `TargetGroupName` must be its group's, where the request has one.
-pub(super) async fn find(context: &Context<'_>) -> Result<Stored<Proxy>> {
+pub(super) async fn find(context: &RequestContext<'_>) -> Result<StoredRecord<Proxy>> {
     let name = context.params.required("DBProxyName")?;
     let found = context
         .read(&name.to_ascii_lowercase())
@@ -19,7 +19,7 @@ pub(super) async fn find(context: &Context<'_>) -> Result<Stored<Proxy>> {
 }
 
 /// The proxy that the request names, or all proxies if it names none.
-pub(super) async fn select(context: &Context<'_>) -> Result<Vec<Stored<Proxy>>> {
+pub(super) async fn select(context: &RequestContext<'_>) -> Result<Vec<StoredRecord<Proxy>>> {
     match context.params.text("DBProxyName") {
         Some(_) => Ok(vec![find(context).await?]),
         None => context.list().await,
@@ -29,8 +29,8 @@ pub(super) async fn select(context: &Context<'_>) -> Result<Vec<Stored<Proxy>>> 
 /// Commits the creation, change, renaming or deletion of a DB proxy. `before` is none for a creation, and `after` is none for a
 /// deletion.
 pub(super) async fn write(
-    context: &Context<'_>,
-    before: Option<&Stored<Proxy>>,
+    context: &RequestContext<'_>,
+    before: Option<&StoredRecord<Proxy>>,
     after: Option<(&str, &Proxy)>,
 ) -> Result<()> {
     let mut txn = match (before, after) {

@@ -2,25 +2,27 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{Endpoint, retry};
-use quorate_rds::clusters::model::MemberName;
-use quorate_rds::clusters::records::member_endpoint_id;
-use quorate_rds::proxies::{Database, EngineFamily, Health, Proxy, ProxyGateway};
+use quorate_rds::clusters::model::MemberNameRecord;
+use quorate_rds::clusters::transitions::member_endpoint_id;
+use quorate_rds::proxies::{
+    EngineFamily, GatewayProxyReport, Proxy, ProxyTargetDatabase, ProxyTargetHealth,
+};
 use quorate_wire::page::PageRequest;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
 use super::store;
-use crate::{Context, RdsError, Reply, Result, invalid, refused};
+use crate::{RdsError, Reply, RequestContext, Result, invalid, refused};
 
 /// `RegisterDBProxyTargets`.
-pub(crate) async fn register(context: &Context<'_>) -> Reply {
+pub(crate) async fn register(context: &RequestContext<'_>) -> Reply {
     retry(|| async {
         let stored = store::find(context).await?;
         let view = context.catalog().view();
         let (name, is_cluster) = named(context)?;
-        let database = match Database::named(view, &name, is_cluster)? {
+        let database = match ProxyTargetDatabase::named(view, &name, is_cluster)? {
             Some(database) => database,
             None if is_cluster => return Err(RdsError::ClusterNotFound(name)),
-            None if view.read::<MemberName>(&name)?.is_some() => {
+            None if view.read::<MemberNameRecord>(&name)?.is_some() => {
                 return invalid(format!(
                     "{name} is a member of a DB cluster. Register the cluster."
                 ));
@@ -45,14 +47,14 @@ pub(crate) async fn register(context: &Context<'_>) -> Reply {
         proxy.group.database = Some(database.resource_id);
         store::write(context, Some(&stored), Some((&stored.id, &proxy))).await?;
         Ok(vec![
-            Element::new("DBProxyTargets").with_all(targets(context, &proxy)?),
+            XmlElement::new("DBProxyTargets").with_all(targets(context, &proxy)?),
         ])
     })
     .await
 }
 
 /// `DeregisterDBProxyTargets`.
-pub(crate) async fn deregister(context: &Context<'_>) -> Reply {
+pub(crate) async fn deregister(context: &RequestContext<'_>) -> Reply {
     retry(|| async {
         let (stored, (name, is_cluster)) = (store::find(context).await?, named(context)?);
         let mut proxy = stored.record.clone();
@@ -65,22 +67,22 @@ pub(crate) async fn deregister(context: &Context<'_>) -> Reply {
         proxy.group.database = None;
         store::write(context, Some(&stored), Some((&stored.id, &proxy))).await?;
         // Return a dummy child element: SDKs require the result element, which is omitted when it is empty. They ignore the child.
-        Ok(vec![Element::new("DBProxyTargets")])
+        Ok(vec![XmlElement::new("DBProxyTargets")])
     })
     .await
 }
 
 /// `DescribeDBProxyTargets`. It needs no pagination, because all members of a cluster fit into the smallest page.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     PageRequest::read(&context.params)?;
-    Ok(vec![Element::new("Targets").with_all(targets(
+    Ok(vec![XmlElement::new("Targets").with_all(targets(
         context,
         &store::find(context).await?.record,
     )?)])
 }
 
 /// The identifier of the instance or cluster that the request names as a proxy target, and whether it is a cluster.
-fn named(context: &Context<'_>) -> Result<(String, bool)> {
+fn named(context: &RequestContext<'_>) -> Result<(String, bool)> {
     let [instances, clusters] = ["DBInstanceIdentifiers", "DBClusterIdentifiers"]
         .map(|name| context.params.list(name, "member"));
     match (&instances[..], &clusters[..]) {
@@ -89,19 +91,19 @@ fn named(context: &Context<'_>) -> Result<(String, bool)> {
     }
 }
 
-fn targets(context: &Context<'_>, proxy: &Proxy) -> Result<Vec<Element>> {
+fn targets(context: &RequestContext<'_>, proxy: &Proxy) -> Result<Vec<XmlElement>> {
     let view = context.catalog().view();
     let Some(database) = proxy.database(view)? else {
         return Ok(Vec::new());
     };
-    let health = ProxyGateway::health_of(view, proxy, UnixMillis::now())?;
+    let health = GatewayProxyReport::health_of(view, proxy, UnixMillis::now())?;
     let mut targets = Vec::new();
     if database.is_cluster {
         let port = view
             .read::<Endpoint>(&database.writer_endpoint())?
             .map(|it| it.record.at.port);
         targets.push(
-            Element::new("member")
+            XmlElement::new("member")
                 .field("Type", "TRACKED_CLUSTER")
                 .field("RdsResourceId", &database.name)
                 .field_if("Port", port),
@@ -113,7 +115,7 @@ fn targets(context: &Context<'_>, proxy: &Proxy) -> Result<Vec<Element>> {
         };
         let is_up = member.is_paused || !endpoint.record.targets.is_empty();
         targets.push(
-            Element::new("member")
+            XmlElement::new("member")
                 .field("Type", "RDS_INSTANCE")
                 .field("RdsResourceId", &member.name)
                 .field("TargetArn", context.arn("db", &member.name))
@@ -137,8 +139,8 @@ fn targets(context: &Context<'_>, proxy: &Proxy) -> Result<Vec<Element>> {
     Ok(targets)
 }
 
-fn health_element(is_up: bool, health: Option<&Health>) -> Element {
-    let element = Element::new("TargetHealth");
+fn health_element(is_up: bool, health: Option<&ProxyTargetHealth>) -> XmlElement {
+    let element = XmlElement::new("TargetHealth");
     match health {
         _ if !is_up => element
             .field("State", "UNAVAILABLE")
@@ -148,7 +150,7 @@ fn health_element(is_up: bool, health: Option<&Health>) -> Element {
                 "The DB instance does not accept connections.",
             ),
         None => element.field("State", "REGISTERING"),
-        Some(Health {
+        Some(ProxyTargetHealth {
             reason,
             description,
             ..

@@ -3,17 +3,17 @@
 use std::collections::BTreeSet;
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
+use quorate_rds::cross_region::{RemoteLookupRequest, pending_copy};
 use quorate_rds::events::instance_snapshot_event;
 use quorate_rds::model::{EventCategory, Snapshot, SnapshotStatus};
-use quorate_rds::regions::{Wanted, arriving};
 
-use crate::far::{self, Far};
-use crate::snapshot::{read, shape};
-use crate::{Context, RdsError, Reply, Result, option_group};
+use crate::cross_region::{self, CrossRegionResource};
+use crate::snapshot::{lookup, xml};
+use crate::{RdsError, Reply, RequestContext, Result, option_group};
 
 /// `CopyDBSnapshot`.
-pub(crate) async fn copy(context: &Context<'_>) -> Reply {
+pub(crate) async fn copy(context: &RequestContext<'_>) -> Reply {
     const TARGET: &str = "TargetDBSnapshotIdentifier";
     let params = &context.params;
     let source = params.required("SourceDBSnapshotIdentifier")?;
@@ -23,13 +23,13 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
     retry(|| async {
         let (original, txn) = original(context, source).await?;
         context.require_key(&original.settings.recorded)?;
-        let id = read::free_id(context, TARGET, target).await?;
+        let id = lookup::free_id(context, TARGET, target).await?;
         let takes_tags = with_tags && tags.is_empty();
         let own_tags = if takes_tags { &original.tags } else { &tags };
         let now = UnixMillis::now();
         let mut settings = original.settings.clone();
         let is_far = original.status == SnapshotStatus::Creating;
-        if let Some(key) = far::key(context, is_far && settings.storage_encrypted)? {
+        if let Some(key) = cross_region::key(context, is_far && settings.storage_encrypted)? {
             (settings.recorded.key, settings.storage_encrypted) = (Some(key), true);
         }
         let engine = &settings.engine;
@@ -66,16 +66,16 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
         } else {
             snapshot.status.as_str()
         };
-        Ok(vec![shape::with_status(context, &id, &snapshot, status)])
+        Ok(vec![xml::with_status(context, &id, &snapshot, status)])
     })
     .await
 }
 
 /// The initial record of a snapshot copy, and a transaction that guards its source against concurrent deletion.
-async fn original(context: &Context<'_>, name: &str) -> Result<(Snapshot, Txn)> {
-    let Some(far) = Far::of(context, "snapshot:", name) else {
-        let stored = read::find(context, name).await?;
-        read::require_available(&stored)?;
+async fn original(context: &RequestContext<'_>, name: &str) -> Result<(Snapshot, Txn)> {
+    let Some(far) = CrossRegionResource::of(context, "snapshot:", name) else {
+        let stored = lookup::find(context, name).await?;
+        lookup::require_available(&stored)?;
         let txn = Txn::new().hold(&stored);
         let copied_from = Some(context.arn("snapshot", &stored.id));
         return Ok((
@@ -87,18 +87,18 @@ async fn original(context: &Context<'_>, name: &str) -> Result<(Snapshot, Txn)> 
         ));
     };
     let found = far
-        .find::<Snapshot>(context, Wanted::Snapshot)
+        .find::<Snapshot>(context, RemoteLookupRequest::Snapshot)
         .await?
         .filter(|found| found.replica.is_none());
     let record = found.ok_or_else(|| RdsError::SnapshotNotFound(name.to_owned()))?;
-    let stored = Stored {
+    let stored = StoredRecord {
         id: far.id,
         revision: quorate_base::Revision::default(),
         record,
     };
-    read::require_available(&stored)?;
+    lookup::require_available(&stored)?;
     Ok((
-        arriving(&context.owner(), &far.region, &stored.id, &stored.record),
+        pending_copy(&context.owner(), &far.region, &stored.id, &stored.record),
         Txn::new(),
     ))
 }

@@ -1,17 +1,17 @@
 //! `CreateDBSnapshot`, and the last snapshot of an instance that is deleted.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::events::instance_snapshot_event;
 use quorate_rds::model::{EventCategory, Instance, Snapshot, Tag};
 
 use crate::clusters::member;
-use crate::instance::{Fleet, require_available};
-use crate::snapshot::{read, shape};
-use crate::{Context, RdsError, Reply, Result};
+use crate::instance::{DatabaseInventory, require_available};
+use crate::snapshot::{lookup, xml};
+use crate::{RdsError, Reply, RequestContext, Result};
 
 /// `CreateDBSnapshot`. The agent of the instance's primary takes it.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     const NAME: &str = "DBSnapshotIdentifier";
     let params = &context.params;
     let name = params.required(NAME)?;
@@ -23,7 +23,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         )));
     }
     retry(|| async {
-        let fleet = Fleet::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
         let stored = fleet.find(context, instance)?;
         let (id, snapshot, txn) = intent(context, stored, (NAME, name), &tags).await?;
         if !stored.record.awaits_standby() && !stored.record.awaits_password() {
@@ -31,21 +31,21 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         }
         let txn = txn.hold(stored);
         context.commit(txn).await?;
-        Ok(vec![shape::snapshot(context, &id, &snapshot)])
+        Ok(vec![xml::snapshot(context, &id, &snapshot)])
     })
     .await
 }
 
 /// The record of a snapshot that is to be taken, with its identifier and a transaction that writes it.
 pub(crate) async fn intent(
-    context: &Context<'_>,
-    stored: &Stored<Instance>,
+    context: &RequestContext<'_>,
+    stored: &StoredRecord<Instance>,
     (parameter, name): (&str, &str),
     tags: &[Tag],
 ) -> Result<(String, Snapshot, Txn)> {
     context.require_key(&stored.record.settings.recorded)?;
     let instance = &stored.record;
-    let id = read::free_id(context, parameter, name).await?;
+    let id = lookup::free_id(context, parameter, name).await?;
     // The request's tags replace the instance's.
     let own_tags = if instance.settings.copy_tags_to_snapshot && tags.is_empty() {
         &quorate_wire::tags::users_tags(&instance.tags)

@@ -3,15 +3,15 @@
 use quorate_control::{Txn, retry};
 use quorate_rds::model::{Snapshot, SnapshotStatus};
 
-use crate::instance::Fleet;
-use crate::snapshot::{read, shape};
-use crate::{Context, RdsError, Reply};
+use crate::instance::DatabaseInventory;
+use crate::snapshot::{lookup, xml};
+use crate::{RdsError, Reply, RequestContext};
 
 /// `DeleteDBSnapshot`. Its archived objects and its record are removed soon afterwards.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required("DBSnapshotIdentifier")?;
     retry(|| async {
-        let stored = read::find(context, name).await?;
+        let stored = lookup::find(context, name).await?;
         if stored.record.automated {
             return Err(RdsError::InvalidSnapshotState(String::from(
                 "Only manual snapshots may be deleted.",
@@ -21,9 +21,9 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
         let arrives =
             stored.record.status == SnapshotStatus::Creating && stored.record.copied_from.is_some();
         if stored.record.status != SnapshotStatus::Failed && !arrives {
-            read::require_available(&stored)?;
+            lookup::require_available(&stored)?;
         }
-        let fleet = Fleet::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
         if let Some(reader) = fleet.restored_from(&stored.id) {
             return Err(RdsError::InvalidSnapshotState(format!(
                 "DB snapshot {} is being restored to DB instance {reader}.",
@@ -46,7 +46,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
         };
         let txn = Txn::new().replace(&stored, &snapshot);
         context.commit(txn).await?;
-        Ok(vec![shape::snapshot(context, &stored.id, &snapshot)])
+        Ok(vec![xml::snapshot(context, &stored.id, &snapshot)])
     })
     .await
 }

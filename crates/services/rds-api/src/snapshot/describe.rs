@@ -1,14 +1,14 @@
 //! `DescribeDBSnapshots`.
 
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_rds::model::{Snapshot, cluster_named};
 use quorate_wire::page::PageRequest;
 
 use crate::clusters::snapshot::check_type;
-use crate::filter::Filters;
-use crate::instance::fleet::id_of_kind;
-use crate::snapshot::{read, shape};
-use crate::{Context, Reply};
+use crate::filter::DescribeFilters;
+use crate::instance::inventory::id_of_kind;
+use crate::snapshot::{lookup, xml};
+use crate::{Reply, RequestContext};
 
 const FILTERS: [&str; 5] = [
     "db-instance-id",
@@ -19,19 +19,19 @@ const FILTERS: [&str; 5] = [
 ];
 
 /// `DescribeDBSnapshots`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
-    let filters = Filters::read(params, &FILTERS)?;
+    let filters = DescribeFilters::read(params, &FILTERS)?;
     let kind = check_type(params)?;
     let instance_id = |name: &str| id_of_kind(context, "db:", name);
     let of_instance = params.text("DBInstanceIdentifier").map(instance_id);
     let resource_id = params.text("DbiResourceId");
-    let mut listed: Vec<Stored<Snapshot>> = match params.text("DBSnapshotIdentifier") {
-        Some(name) => vec![read::find(context, name).await?],
+    let mut listed: Vec<StoredRecord<Snapshot>> = match params.text("DBSnapshotIdentifier") {
+        Some(name) => vec![lookup::find(context, name).await?],
         None => context.list().await?,
     };
-    listed.retain(|Stored { id, record, .. }| {
+    listed.retain(|StoredRecord { id, record, .. }| {
         record.replica.is_none()
             && cluster_named(id).is_none()
             && kind.is_none_or(|kind| kind == record.kind())
@@ -39,7 +39,7 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
             && resource_id.is_none_or(|of| of.eq_ignore_ascii_case(&record.instance_resource_id))
             && filters.pass(|name, value| match name {
                 "db-instance-id" => record.instance == instance_id(value),
-                "db-snapshot-id" => *id == read::id_of(context, value),
+                "db-snapshot-id" => *id == lookup::id_of(context, value),
                 "dbi-resource-id" => record.instance_resource_id.eq_ignore_ascii_case(value),
                 "engine" => record.settings.engine == value,
                 _ => value == record.kind(),
@@ -47,6 +47,6 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     });
     let page = page.cut(listed, |snapshot| snapshot.id.clone());
     Ok(page.into_result("DBSnapshots", |snapshot| {
-        shape::snapshot(context, &snapshot.id, &snapshot.record)
+        xml::snapshot(context, &snapshot.id, &snapshot.record)
     }))
 }

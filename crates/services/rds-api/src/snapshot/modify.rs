@@ -3,17 +3,17 @@
 use quorate_control::{Txn, retry};
 use quorate_rds::offerings::is_minor_upgrade;
 
-use crate::migration::later_version;
-use crate::snapshot::{read, shape};
-use crate::{Context, RdsError, Reply};
+use crate::restore_upgrade::later_version;
+use crate::snapshot::{lookup, xml};
+use crate::{RdsError, Reply, RequestContext};
 
 /// `ModifyDBSnapshot`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required("DBSnapshotIdentifier")?;
     let requested = context.params.text("EngineVersion");
     retry(|| async {
-        let stored = read::find(context, name).await?;
-        read::require_available(&stored)?;
+        let stored = lookup::find(context, name).await?;
+        lookup::require_available(&stored)?;
         if stored.record.automated {
             return Err(RdsError::InvalidSnapshotState(String::from(
                 "Only manual snapshots may be modified.",
@@ -40,7 +40,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         context
             .commit(Txn::new().replace(&stored, &snapshot))
             .await?;
-        Ok(vec![shape::snapshot(context, &stored.id, &snapshot)])
+        Ok(vec![xml::snapshot(context, &stored.id, &snapshot)])
     })
     .await
 }

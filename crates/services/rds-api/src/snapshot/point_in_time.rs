@@ -1,15 +1,15 @@
 //! `RestoreDBInstanceToPointInTime`: a snapshot from before the restore time, and the log from there on.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn, retry};
-use quorate_rds::model::{Instance, InstanceBackup, Settings, Snapshot};
+use quorate_control::{StoredRecord, Txn, retry};
+use quorate_rds::model::{Instance, InstanceBackup, InstanceSettings, Snapshot};
 
 use crate::instance::create::{insert, intent};
 use crate::snapshot::restore::settings;
-use crate::{Context, RdsError, Reply, backup, identifier, restore_time};
+use crate::{RdsError, Reply, RequestContext, backup, identifier, restore_time};
 
 /// `RestoreDBInstanceToPointInTime`. The master user's password is that of the time, unless the API has set another since.
-pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
+pub(crate) async fn restore_to_point_in_time(context: &RequestContext<'_>) -> Reply {
     const NAME: &str = "TargetDBInstanceIdentifier";
     let params = &context.params;
     let to = restore_time::requested(params, "RestoreTime")?;
@@ -23,7 +23,7 @@ pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
     };
     retry(|| async {
         let (now, restore) = backup::source(context, to).await?;
-        let base: Option<Stored<Snapshot>> = context.read(&restore.snapshot).await?;
+        let base: Option<StoredRecord<Snapshot>> = context.read(&restore.snapshot).await?;
         let base = base.ok_or_else(|| RdsError::SnapshotNotFound(restore.snapshot.clone()))?;
         let log = context.read::<InstanceBackup>(&now.resource_id).await?;
         let log = log.ok_or_else(|| RdsError::AutomatedBackupNotFound(now.id.clone()))?;
@@ -42,7 +42,11 @@ pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
 }
 
 /// Whether the API has set the master password since `time`. Earlier versions did not record when, but the base snapshot tells whether.
-fn has_later_password(source: &Settings, base: &Snapshot, time: Option<UnixMillis>) -> bool {
+fn has_later_password(
+    source: &InstanceSettings,
+    base: &Snapshot,
+    time: Option<UnixMillis>,
+) -> bool {
     match source.master_password_at {
         Some(at) => Some(at) >= time,
         None => source.master_verifier.fingerprint() != base.settings.master_verifier.fingerprint(),

@@ -2,24 +2,26 @@
 
 use quorate_control::{Txn, retry};
 use quorate_rds::decide::upgrade::default_group;
-use quorate_rds::model::{Instance, MajorUpgrade, Restore, Settings, Snapshot, reported_name};
+use quorate_rds::model::{
+    Instance, InstanceRestore, InstanceSettings, MajorUpgrade, Snapshot, reported_name,
+};
 use quorate_rds::offerings::{is_minor_upgrade, matches_version};
 
-use crate::engines::Engines;
+use crate::engines::AvailableEngines;
 use crate::instance::create::{insert, intent};
-use crate::instance::{check, derived_settings, window};
-use crate::migration::later_version;
-use crate::snapshot::read;
-use crate::{Context, RdsError, Reply, Result, identifier, refused};
+use crate::instance::{derived_settings, time_windows, validation};
+use crate::restore_upgrade::later_version;
+use crate::snapshot::lookup;
+use crate::{RdsError, Reply, RequestContext, Result, identifier, refused};
 
 /// `RestoreDBInstanceFromDBSnapshot`. Master user and password are those of the snapshot.
-pub(crate) async fn restore(context: &Context<'_>) -> Reply {
+pub(crate) async fn restore(context: &RequestContext<'_>) -> Reply {
     const NAME: &str = "DBInstanceIdentifier";
     let params = &context.params;
     let id = context.record_id(identifier::new_id(params, NAME)?);
     let tags = context.tags()?;
-    let stored = read::named(context).await?;
-    read::require_available(&stored)?;
+    let stored = lookup::named(context).await?;
+    lookup::require_available(&stored)?;
     let (settings, upgrade) = upgraded_settings(context, &stored.record).await?;
     let missing =
         || RdsError::InvalidSnapshotState(format!("The data of {} is missing.", stored.id));
@@ -29,7 +31,7 @@ pub(crate) async fn restore(context: &Context<'_>) -> Reply {
         // The restored data already has the master user and its password. A retired copy may have one that was changed since.
         credentials_applied: (!stored.record.is_of_retired_copy)
             .then(|| settings.master_verifier.fingerprint()),
-        restore: Some(Restore {
+        restore: Some(InstanceRestore {
             snapshot: stored.id.clone(),
             object,
             log: None,
@@ -37,8 +39,8 @@ pub(crate) async fn restore(context: &Context<'_>) -> Reply {
         ..intent(context, &id, settings, tags, None).await?
     };
     retry(|| async {
-        let now = read::named(context).await?;
-        read::require_available(&now)?;
+        let now = lookup::named(context).await?;
+        lookup::require_available(&now)?;
         if now.record.resource_id != stored.record.resource_id {
             return Err(RdsError::SnapshotNotFound(
                 reported_name(&now.id).to_owned(),
@@ -52,9 +54,9 @@ pub(crate) async fn restore(context: &Context<'_>) -> Reply {
 /// The settings of a restored instance. Also returns the upgrade to run after the restore, if the snapshot or the request has a
 /// later major version.
 async fn upgraded_settings(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     snapshot: &Snapshot,
-) -> Result<(Settings, Option<MajorUpgrade>)> {
+) -> Result<(InstanceSettings, Option<MajorUpgrade>)> {
     let source = &snapshot.settings;
     let requested = context
         .params
@@ -65,7 +67,7 @@ async fn upgraded_settings(
         return Ok((settings(context, source).await?, None));
     };
     let is_minor = is_minor_upgrade(from.0, &later.version);
-    let later = Settings {
+    let later = InstanceSettings {
         engine_version: later.version,
         version_asked: later.reported,
         option_group: source.option_group.clone().filter(|_| is_minor),
@@ -86,7 +88,10 @@ async fn upgraded_settings(
 }
 
 /// The settings of a restored instance: its source's, with the request's overrides.
-pub(super) async fn settings(context: &Context<'_>, source: &Settings) -> Result<Settings> {
+pub(super) async fn settings(
+    context: &RequestContext<'_>,
+    source: &InstanceSettings,
+) -> Result<InstanceSettings> {
     let params = &context.params;
     if let Some(engine) = params.text("Engine").filter(|e| *e != source.engine) {
         return refused(format!(
@@ -108,7 +113,7 @@ pub(super) async fn settings(context: &Context<'_>, source: &Settings) -> Result
         // As at AWS, a restore gets the default parameter group unless the request names one.
         settings.parameter_group = default_group(&source.engine, current);
     }
-    window::change(context, &mut settings)?;
+    time_windows::change(context, &mut settings)?;
     // A snapshot does not carry its source's storage autoscaling maximum.
     if params.text("MaxAllocatedStorage").is_none() {
         settings.max_allocated_storage_gib = None;
@@ -119,9 +124,9 @@ pub(super) async fn settings(context: &Context<'_>, source: &Settings) -> Result
             "Requesting a specific availability zone is not valid for Multi-AZ instances.",
         );
     }
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let version = &settings.engine_version;
     engines.check_capacity(context, version, settings.zone.as_ref(), settings.multi_az)?;
-    settings.port_asked = check::port(params, "Port")?.unwrap_or(source.port_asked);
+    settings.port_asked = validation::port(params, "Port")?.unwrap_or(source.port_asked);
     Ok(settings)
 }

@@ -2,21 +2,23 @@
 
 use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{Endpoint, Txn};
-use quorate_rds::blue_green::{Deployment, DeploymentController, Pair, Stage};
-use quorate_rds::clusters::records::member_endpoint_id;
+use quorate_rds::blue_green::{
+    BlueGreenController, BlueGreenDeployment, BlueGreenPair, BlueGreenStage,
+};
+use quorate_rds::clusters::transitions::member_endpoint_id;
 use quorate_rds::events::ResourceOwner;
-use quorate_rds::model::Access::{self, Closed, Open, ReadOnly};
-use quorate_rds::model::{Desired, Instance};
-use quorate_rds::parameters::WantedParameters;
-use quorate_rds::proxies::Drain;
+use quorate_rds::model::ClientAccess::{self, Closed, Open, ReadOnly};
+use quorate_rds::model::{DesiredState, Instance};
+use quorate_rds::parameters::DesiredParameters;
+use quorate_rds::proxies::ProxyDrainRequest;
 
-use super::world::World;
+use super::fixture::ApiFixture;
 
 const NOW: UnixMillis = UnixMillis(1_000);
 const LATER: UnixMillis = UnixMillis(2_000);
 
-struct Scene {
-    world: World,
+struct BlueGreenFixture {
+    world: ApiFixture,
     green: String,
 }
 
@@ -27,10 +29,10 @@ fn owner() -> ResourceOwner {
     }
 }
 
-impl Scene {
+impl BlueGreenFixture {
     /// A blue/green deployment at this stage, in which both sides run and the green side is promoted.
-    async fn at(stage: Stage) -> Scene {
-        let world = World::new().await;
+    async fn at(stage: BlueGreenStage) -> BlueGreenFixture {
+        let world = ApiFixture::new().await;
         world
             .available("shop", "&BackupRetentionPeriod=1&EngineVersion=15.18")
             .await;
@@ -54,18 +56,18 @@ impl Scene {
             };
             world.change(name, run).await;
         }
-        let scene = Scene { world, green };
+        let scene = BlueGreenFixture { world, green };
         scene.change(|pair| pair.enter(stage)).await;
         scene
     }
 
-    fn pair(&self) -> Option<Pair> {
+    fn pair(&self) -> Option<BlueGreenPair> {
         let view = self.world.catalog.view();
-        let stored = view.list::<Deployment>().unwrap().pop()?;
-        Some(Pair::read(view, stored).unwrap())
+        let stored = view.list::<BlueGreenDeployment>().unwrap().pop()?;
+        Some(BlueGreenPair::read(view, stored).unwrap())
     }
 
-    fn edit(&self, edit: impl FnOnce(&mut Pair)) -> Txn {
+    fn edit(&self, edit: impl FnOnce(&mut BlueGreenPair)) -> Txn {
         let pair = self.pair().unwrap();
         let mut next = pair.clone();
         edit(&mut next);
@@ -73,25 +75,25 @@ impl Scene {
             .unwrap()
     }
 
-    async fn change(&self, edit: impl FnOnce(&mut Pair)) {
+    async fn change(&self, edit: impl FnOnce(&mut BlueGreenPair)) {
         self.world.catalog.commit(self.edit(edit)).await.unwrap();
     }
 
     /// Runs the blue/green controller once, and returns the deployment's stage; none if the deployment is gone.
-    async fn decide(&self, now: UnixMillis) -> Option<Stage> {
+    async fn decide(&self, now: UnixMillis) -> Option<BlueGreenStage> {
         let catalog = &self.world.catalog;
-        let decided = DeploymentController::new(owner()).decide(catalog.view(), &self.pair()?, now);
+        let decided = BlueGreenController::new(owner()).decide(catalog.view(), &self.pair()?, now);
         if let Some(txn) = decided.unwrap() {
             catalog.commit(txn).await.unwrap();
         }
         Some(self.pair()?.stage().clone())
     }
 
-    async fn access(&self, name: &str) -> Access {
+    async fn access(&self, name: &str) -> ClientAccess {
         self.world.instance(name).await.access
     }
 
-    async fn accesses(&self) -> [Access; 2] {
+    async fn accesses(&self) -> [ClientAccess; 2] {
         [self.access("shop").await, self.access(&self.green).await]
     }
 
@@ -109,12 +111,12 @@ impl Scene {
 #[tokio::test]
 async fn a_late_switchover_is_canceled_and_ends_its_drain() {
     for (stage, blue) in [
-        (Stage::Comparing(LATER), Open),
-        (Stage::Closed(LATER, Epoch::FIRST), Closed),
+        (BlueGreenStage::Comparing(LATER), Open),
+        (BlueGreenStage::Closed(LATER, Epoch::FIRST), Closed),
     ] {
-        let scene = Scene::at(stage.clone()).await;
+        let scene = BlueGreenFixture::at(stage.clone()).await;
         let catalog = &scene.world.catalog;
-        let drain = Drain {
+        let drain = ProxyDrainRequest {
             interruption: scene.pair().unwrap().blue.unwrap().interruption(),
             since: NOW,
         };
@@ -124,26 +126,35 @@ async fn a_late_switchover_is_canceled_and_ends_its_drain() {
             .unwrap();
         assert_eq!(scene.decide(NOW).await, Some(stage));
         assert_eq!(scene.accesses().await, [blue, Closed]);
-        assert_eq!(scene.decide(LATER).await, Some(Stage::Following));
+        assert_eq!(scene.decide(LATER).await, Some(BlueGreenStage::Following));
         assert_eq!(scene.accesses().await, [Open, ReadOnly]);
-        assert!(catalog.view().list::<Drain>().unwrap().is_empty());
+        assert!(
+            catalog
+                .view()
+                .list::<ProxyDrainRequest>()
+                .unwrap()
+                .is_empty()
+        );
     }
 }
 
 #[tokio::test]
 async fn scans_do_not_count_against_the_timeout() {
-    let scene = Scene::at(Stage::Comparing(NOW)).await;
-    let scan = |pair: &mut Pair| pair.stored.record.scan_ms = LATER.0 - NOW.0;
+    let scene = BlueGreenFixture::at(BlueGreenStage::Comparing(NOW)).await;
+    let scan = |pair: &mut BlueGreenPair| pair.stored.record.scan_ms = LATER.0 - NOW.0;
     scene.change(scan).await;
-    assert_eq!(scene.decide(NOW).await, Some(Stage::Comparing(NOW)));
-    assert_eq!(scene.decide(LATER).await, Some(Stage::Following));
+    assert_eq!(
+        scene.decide(NOW).await,
+        Some(BlueGreenStage::Comparing(NOW))
+    );
+    assert_eq!(scene.decide(LATER).await, Some(BlueGreenStage::Following));
     assert_eq!(scene.pair().unwrap().stored.record.scan_ms, 0);
 }
 
 #[tokio::test]
 async fn a_replaced_blue_writer_cannot_open_the_green_side() {
-    let scene = Scene::at(Stage::Closed(LATER, Epoch::FIRST)).await;
-    let late = scene.edit(|pair| pair.enter(Stage::Opening));
+    let scene = BlueGreenFixture::at(BlueGreenStage::Closed(LATER, Epoch::FIRST)).await;
+    let late = scene.edit(|pair| pair.enter(BlueGreenStage::Opening));
     let fail_over = |it: &mut Instance| {
         it.topology.epoch = it.topology.epoch.next();
         it.topology.serving = Some(it.topology.epoch);
@@ -151,20 +162,20 @@ async fn a_replaced_blue_writer_cannot_open_the_green_side() {
     scene.world.change("shop", fail_over).await;
     assert!(scene.world.catalog.commit(late).await.is_err());
     assert_eq!(scene.served_by(), None);
-    assert_eq!(scene.decide(NOW).await, Some(Stage::Following));
+    assert_eq!(scene.decide(NOW).await, Some(BlueGreenStage::Following));
     assert_eq!(scene.served_by(), Some(1));
 }
 
 #[tokio::test]
 async fn names_move_once_the_green_engine_is_open() {
-    let scene = Scene::at(Stage::Opening).await;
+    let scene = BlueGreenFixture::at(BlueGreenStage::Opening).await;
     scene.world.available("shop-old1", "").await;
-    assert_eq!(scene.decide(LATER).await, Some(Stage::Opening));
+    assert_eq!(scene.decide(LATER).await, Some(BlueGreenStage::Opening));
     let open = |it: &mut Instance| {
-        it.parameters_applied.digest = WantedParameters::of(it, None).unwrap().digest()
+        it.parameters_applied.digest = DesiredParameters::of(it, None).unwrap().digest()
     };
     scene.world.change(&scene.green, open).await;
-    assert_eq!(scene.decide(LATER).await, Some(Stage::Completed));
+    assert_eq!(scene.decide(LATER).await, Some(BlueGreenStage::Completed));
     assert_eq!(scene.served_by(), Some(2));
     for (is_unlinked, access) in [(false, Closed), (true, ReadOnly)] {
         scene
@@ -177,13 +188,19 @@ async fn names_move_once_the_green_engine_is_open() {
 
 #[tokio::test]
 async fn the_blue_side_opens_if_the_green_one_is_deleted() {
-    for stage in [Stage::Closed(LATER, Epoch::FIRST), Stage::Opening] {
-        let scene = Scene::at(stage).await;
+    for stage in [
+        BlueGreenStage::Closed(LATER, Epoch::FIRST),
+        BlueGreenStage::Opening,
+    ] {
+        let scene = BlueGreenFixture::at(stage).await;
         scene
             .world
-            .change(&scene.green, |it| it.desired = Desired::Deleted)
+            .change(&scene.green, |it| it.desired = DesiredState::Deleted)
             .await;
-        assert!(matches!(scene.decide(NOW).await, Some(Stage::Invalid(_))));
+        assert!(matches!(
+            scene.decide(NOW).await,
+            Some(BlueGreenStage::Invalid(_))
+        ));
         assert_eq!(scene.served_by(), Some(1));
     }
 }
@@ -191,35 +208,38 @@ async fn the_blue_side_opens_if_the_green_one_is_deleted() {
 #[tokio::test]
 async fn a_promotion_by_hand_or_a_failed_upgrade_ends_a_deployment() {
     for (stage, words) in [
-        (Stage::Publishing, "promoted"),
-        (Stage::Upgrading, "upgraded"),
+        (BlueGreenStage::Publishing, "promoted"),
+        (BlueGreenStage::Upgrading, "upgraded"),
     ] {
-        let decided = Scene::at(stage).await.decide(NOW).await;
-        assert!(matches!(decided, Some(Stage::Invalid(why)) if why.contains(words)));
+        let decided = BlueGreenFixture::at(stage).await.decide(NOW).await;
+        assert!(matches!(decided, Some(BlueGreenStage::Invalid(why)) if why.contains(words)));
     }
 }
 
 #[tokio::test]
 async fn the_blue_side_opens_after_a_disaster() {
     for stage in [
-        Stage::Following,
-        Stage::Closed(LATER, Epoch::FIRST),
-        Stage::Opening,
+        BlueGreenStage::Following,
+        BlueGreenStage::Closed(LATER, Epoch::FIRST),
+        BlueGreenStage::Opening,
     ] {
-        let scene = Scene::at(stage).await;
+        let scene = BlueGreenFixture::at(stage).await;
         scene.change(|pair| pair.stored.record.abandon()).await;
-        assert!(matches!(scene.decide(NOW).await, Some(Stage::Invalid(_))));
+        assert!(matches!(
+            scene.decide(NOW).await,
+            Some(BlueGreenStage::Invalid(_))
+        ));
         assert_eq!(scene.accesses().await, [Open, ReadOnly]);
     }
 }
 
 #[tokio::test]
 async fn both_sides_open_only_when_neither_replicates() {
-    let scene = Scene::at(Stage::Deleting).await;
+    let scene = BlueGreenFixture::at(BlueGreenStage::Deleting).await;
     scene
         .change(|pair| pair.stored.record.blue.is_unlinked = true)
         .await;
-    assert_eq!(scene.decide(NOW).await, Some(Stage::Deleting));
+    assert_eq!(scene.decide(NOW).await, Some(BlueGreenStage::Deleting));
     assert_eq!(scene.accesses().await, [Open, ReadOnly]);
     scene
         .change(|pair| pair.stored.record.green.is_unlinked = true)

@@ -2,7 +2,7 @@
 
 use quorate_rds::model::ParameterGroup;
 
-use super::world::World;
+use super::fixture::ApiFixture;
 
 const CREATE_GROUP: &str = "Action=CreateDBParameterGroup&DBParameterGroupName=Mine&DBParameterGroupFamily=postgres15&Description=d";
 const MODIFY: &str = "Action=ModifyDBParameterGroup&DBParameterGroupName=mine";
@@ -16,7 +16,7 @@ fn parameter(name: &str, value: &str, method: &str) -> String {
 
 #[tokio::test]
 async fn parameters_come_back_as_they_were_set() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.ok(CREATE_GROUP).await;
     world
         .ok(&format!(
@@ -65,7 +65,7 @@ async fn parameters_come_back_as_they_were_set() {
 
 #[tokio::test]
 async fn a_default_group_shows_system_values_and_what_is_owned() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let answer = world
         .ok("Action=DescribeDBParameters&DBParameterGroupName=default.postgres15")
         .await;
@@ -75,7 +75,7 @@ async fn a_default_group_shows_system_values_and_what_is_owned() {
             .into_iter()
             .find(|node| node.children[0].text == name)
             .unwrap();
-        let wrapped = super::world::Node {
+        let wrapped = super::fixture::XmlTestElement {
             children: vec![node.clone()],
             ..Default::default()
         };
@@ -118,7 +118,7 @@ async fn a_default_group_shows_system_values_and_what_is_owned() {
 
 #[tokio::test]
 async fn values_that_do_not_fit_are_refused_whole() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.ok(CREATE_GROUP).await;
     for (change, code, part) in [
         (
@@ -175,7 +175,7 @@ async fn values_that_do_not_fit_are_refused_whole() {
 
 #[tokio::test]
 async fn groups_in_use_and_default_groups_stay() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.ok(CREATE_GROUP).await;
     assert_eq!(
         world.refused(CREATE_GROUP).await.1,
@@ -211,7 +211,7 @@ async fn groups_in_use_and_default_groups_stay() {
 
 #[tokio::test]
 async fn subnet_groups_cover_two_zones_and_stay_while_used() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let create = "Action=CreateDBSubnetGroup&DBSubnetGroupName=Net&DBSubnetGroupDescription=d\
                   &SubnetIds.SubnetIdentifier.1=subnet-1";
     let (_, code, _) = world.refused(create).await;
@@ -234,7 +234,7 @@ async fn subnet_groups_cover_two_zones_and_stay_while_used() {
     let (_, code, _) = world
         .refused(&format!(
             "{}x&DBSubnetGroupName=net&AvailabilityZone=us-east-1b",
-            super::world::CREATE
+            super::fixture::CREATE
         ))
         .await;
     assert_eq!(code, "InvalidVPCNetworkStateFault");
@@ -247,7 +247,7 @@ async fn subnet_groups_cover_two_zones_and_stay_while_used() {
 
 #[tokio::test]
 async fn tags_are_added_replaced_and_removed() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("one", "").await;
     let name = "&ResourceName=arn:aws:rds:us-east-1:123456789012:db:one";
     let tag = |n: u8, key: &str, value: &str| {
@@ -294,7 +294,7 @@ async fn tags_are_added_replaced_and_removed() {
 
 #[tokio::test]
 async fn an_option_group_is_made_used_and_goes_when_nobody_is_in_it() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let make = "Action=CreateOptionGroup&OptionGroupDescription=d&EngineName=postgres&OptionGroupName=Mine";
     let answer = world.ok(&format!("{make}&MajorEngineVersion=15")).await;
     assert_eq!(answer.text("OptionGroup/OptionGroupName"), Some("mine"));

@@ -1,13 +1,13 @@
 //! Tests of RDS's API actions that create and describe DB instances, and change their lifecycle state.
 
 use quorate_control::Endpoint;
-use quorate_rds::model::{Desired, Order, Status};
+use quorate_rds::model::{DesiredState, InstanceOperation, InstanceStatus};
 
-use super::world::{CREATE, World};
+use super::fixture::{ApiFixture, CREATE};
 
 #[tokio::test]
 async fn creation_writes_an_intent_and_an_endpoint_together() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let answer = world
         .ok(&format!(
             "{CREATE}Orders&MultiAZ=true&DBName=shop&Tags.Tag.1.Key=team&Tags.Tag.1.Value=a"
@@ -20,7 +20,7 @@ async fn creation_writes_an_intent_and_an_endpoint_together() {
     assert!(!format!("{answer:?}").contains("secret99"));
 
     let instance = world.instance("orders").await;
-    assert_eq!(instance.desired, Desired::Running);
+    assert_eq!(instance.desired, DesiredState::Running);
     assert_eq!(instance.settings.parameter_group, "default.postgres16");
     assert!(instance.resource_id.starts_with("db-") && instance.resource_id.len() == 29);
     let endpoint = world
@@ -35,7 +35,7 @@ async fn creation_writes_an_intent_and_an_endpoint_together() {
 
 #[tokio::test]
 async fn a_second_instance_gets_another_port_and_a_name_is_given_once() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("one", "").await;
     world.available("two", "").await;
     assert_eq!(world.instance("two").await.endpoint, 6000.into());
@@ -45,14 +45,14 @@ async fn a_second_instance_gets_another_port_and_a_name_is_given_once() {
 
 #[tokio::test]
 async fn a_major_version_means_its_newest_minor() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("one", "&EngineVersion=15").await;
     assert_eq!(world.instance("one").await.settings.engine_version, "15.18");
 }
 
 #[tokio::test]
 async fn requests_that_break_a_rule_are_refused_with_awss_code_and_leave_nothing() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     for (change, code) in [
         ("1x", "InvalidParameterValue"),
         ("x--y", "InvalidParameterValue"),
@@ -105,7 +105,7 @@ async fn requests_that_break_a_rule_are_refused_with_awss_code_and_leave_nothing
 
 #[tokio::test]
 async fn a_region_without_postgresql_names_the_package() {
-    let world = World::with_versions(&[]).await;
+    let world = ApiFixture::with_versions(&[]).await;
     let (_, code, message) = world.refused(&format!("{CREATE}x")).await;
     assert_eq!(code, "InsufficientDBInstanceCapacity");
     assert!(message.contains("apt-get install postgresql"), "{message}");
@@ -113,7 +113,7 @@ async fn a_region_without_postgresql_names_the_package() {
 
 #[tokio::test]
 async fn unknown_actions_and_regions_are_the_callers_error() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let (status, code, message) = world
         .refused("Action=CreateDBNothing&Version=2014-10-31")
         .await;
@@ -132,7 +132,7 @@ async fn unknown_actions_and_regions_are_the_callers_error() {
 
 #[tokio::test]
 async fn an_available_instance_is_described_in_full() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world
         .available(
             "one",
@@ -172,7 +172,7 @@ async fn an_available_instance_is_described_in_full() {
 
 #[tokio::test]
 async fn filters_find_instances_as_terraform_asks_for_them() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("one", "").await;
     world.available("two", "").await;
     let resource_id = world.instance("two").await.resource_id;
@@ -213,7 +213,7 @@ async fn filters_find_instances_as_terraform_asks_for_them() {
 
 #[tokio::test]
 async fn pages_of_instances_follow_their_markers() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     for n in 0..23 {
         world.ok(&format!("{CREATE}i{n:02}")).await;
     }
@@ -241,14 +241,14 @@ async fn pages_of_instances_follow_their_markers() {
 
 #[tokio::test]
 async fn orders_show_in_the_status_at_once() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("one", "&MultiAZ=true").await;
     world
         .ok("Action=RebootDBInstance&DBInstanceIdentifier=one&ForceFailover=true")
         .await;
     let instance = world.instance("one").await;
-    assert_eq!(instance.status, Status::Rebooting);
-    assert_eq!(instance.order, Some(Order::RebootWithFailover));
+    assert_eq!(instance.status, InstanceStatus::Rebooting);
+    assert_eq!(instance.order, Some(InstanceOperation::RebootWithFailover));
     let (_, code, _) = world
         .refused("Action=RebootDBInstance&DBInstanceIdentifier=one")
         .await;
@@ -258,7 +258,7 @@ async fn orders_show_in_the_status_at_once() {
     world
         .ok("Action=StopDBInstance&DBInstanceIdentifier=one")
         .await;
-    assert_eq!(world.instance("one").await.desired, Desired::Stopped);
+    assert_eq!(world.instance("one").await.desired, DesiredState::Stopped);
     assert_eq!(
         world
             .refused("Action=StartDBInstance&DBInstanceIdentifier=one")
@@ -267,7 +267,7 @@ async fn orders_show_in_the_status_at_once() {
         "InvalidDBInstanceState"
     );
     world
-        .change("one", |instance| instance.status = Status::Stopped)
+        .change("one", |instance| instance.status = InstanceStatus::Stopped)
         .await;
     let answer = world
         .ok("Action=StartDBInstance&DBInstanceIdentifier=one")
@@ -277,7 +277,7 @@ async fn orders_show_in_the_status_at_once() {
 
 #[tokio::test]
 async fn a_forced_failover_needs_a_standby() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("one", "").await;
     let (_, code, _) = world
         .refused("Action=RebootDBInstance&DBInstanceIdentifier=one&ForceFailover=true")
@@ -288,7 +288,7 @@ async fn a_forced_failover_needs_a_standby() {
 
 #[tokio::test]
 async fn deletion_is_refused_until_it_is_clear_what_is_meant() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("one", "&DeletionProtection=true").await;
     for (more, part) in [
         ("", "FinalDBSnapshotIdentifier is required"),

@@ -3,52 +3,52 @@
 use std::fs;
 use std::path::PathBuf;
 
-use quorate_engines::logs::EngineLog;
+use quorate_engines::logs::EngineLogKind;
 
-use super::world::{Node, World};
+use super::fixture::{ApiFixture, XmlTestElement};
 
 const LIST: &str = "Action=DescribeDBLogFiles&DBInstanceIdentifier=main";
 const READ: &str = "Action=DownloadDBLogFilePortion&DBInstanceIdentifier=main&LogFileName=";
 
-impl World {
+impl ApiFixture {
     /// The folder of an instance's member on a node.
     async fn member_folder(&self, id: &str, node: &str) -> PathBuf {
         let resource_id = self.instance(id).await.resource_id;
         self.nodes.0.path().join(node).join(resource_id)
     }
 
-    async fn write_log(&self, node: &str, log: EngineLog, text: &str) {
+    async fn write_log(&self, node: &str, log: EngineLogKind, text: &str) {
         let path = log.below(&self.member_folder("main", node).await);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, text).unwrap();
     }
 
     /// An instance whose primary, in zone a, has a log of slow queries.
-    async fn with_slow_queries(text: &str) -> World {
-        let world = World::new().await;
+    async fn with_slow_queries(text: &str) -> ApiFixture {
+        let world = ApiFixture::new().await;
         world.available("main", "&MultiAZ=true").await;
         world
-            .write_log("us-east-1a-1", EngineLog::SlowQuery, text)
+            .write_log("us-east-1a-1", EngineLogKind::SlowQuery, text)
             .await;
         world
     }
 }
 
-fn names(answer: &Node) -> Vec<&str> {
+fn names(answer: &XmlTestElement) -> Vec<&str> {
     answer.texts("DescribeDBLogFilesDetails/LogFileName")
 }
 
 #[tokio::test]
 async fn files_are_listed_by_name_time_and_size() {
-    let world = World::with_slow_queries("SELECT 1;\n").await;
+    let world = ApiFixture::with_slow_queries("SELECT 1;\n").await;
     world
-        .write_log("us-east-1a-1", EngineLog::General, "")
+        .write_log("us-east-1a-1", EngineLogKind::General, "")
         .await;
     world
-        .write_log("us-east-1a-1", EngineLog::Mariadb, "ready\n")
+        .write_log("us-east-1a-1", EngineLogKind::Mariadb, "ready\n")
         .await;
     world
-        .write_log("us-east-1a-1", EngineLog::Postgres, "ready\n")
+        .write_log("us-east-1a-1", EngineLogKind::Postgres, "ready\n")
         .await;
     let answer = world.ok(LIST).await;
     let found = names(&answer);
@@ -76,11 +76,11 @@ async fn files_are_listed_by_name_time_and_size() {
 
 #[tokio::test]
 async fn hours_come_in_pages() {
-    let world = World::with_slow_queries("").await;
+    let world = ApiFixture::with_slow_queries("").await;
     world
         .write_log(
             "us-east-1a-1",
-            EngineLog::Postgres,
+            EngineLogKind::Postgres,
             &"12345678\n".repeat(45),
         )
         .await;
@@ -106,7 +106,7 @@ async fn hours_come_in_pages() {
 
 #[tokio::test]
 async fn a_file_is_read_from_the_beginning_from_the_end_and_from_a_marker() {
-    let world = World::with_slow_queries("a <1>\nb\nc\n").await;
+    let world = ApiFixture::with_slow_queries("a <1>\nb\nc\n").await;
     let read = async |more: &str| {
         let file = "slowquery/mysql-slowquery.log";
         let answer = world.ok(&format!("{READ}{file}{more}")).await;
@@ -131,7 +131,7 @@ async fn a_file_is_read_from_the_beginning_from_the_end_and_from_a_marker() {
     );
     // After a failover, a marker from the old primary's log must lead to the beginning of the new primary's log.
     world
-        .write_log("us-east-1b-1", EngineLog::SlowQuery, "d\ne\n")
+        .write_log("us-east-1b-1", EngineLogKind::SlowQuery, "d\ne\n")
         .await;
     let new_primary = "us-east-1b-1".parse().ok();
     world
@@ -144,7 +144,7 @@ async fn a_file_is_read_from_the_beginning_from_the_end_and_from_a_marker() {
 
 #[tokio::test]
 async fn what_is_not_there_is_refused_as_in_aws() {
-    let world = World::with_slow_queries("a\n").await;
+    let world = ApiFixture::with_slow_queries("a\n").await;
     for name in [
         "slowquery/none.log",
         "../log/slow.log",
@@ -169,8 +169,8 @@ async fn what_is_not_there_is_refused_as_in_aws() {
 
 #[tokio::test]
 async fn an_instance_that_is_on_no_node_yet_has_no_logs() {
-    let world = World::new().await;
-    world.ok(&format!("{}main", super::world::CREATE)).await;
+    let world = ApiFixture::new().await;
+    world.ok(&format!("{}main", super::fixture::CREATE)).await;
     assert!(names(&world.ok(LIST).await).is_empty());
     let (_, code, _) = world.refused(&format!("{READ}error/mysql-error.log")).await;
     assert_eq!(code, "DBLogFileNotFoundFault");

@@ -1,6 +1,6 @@
 //! Tests of pending minor version upgrades: listing, opting in and opting out.
 
-use super::world::World;
+use super::fixture::ApiFixture;
 
 const DESCRIBE: &str = "Action=DescribePendingMaintenanceActions";
 const APPLY: &str = "Action=ApplyPendingMaintenanceAction&ApplyAction=db-upgrade\
@@ -8,7 +8,7 @@ const APPLY: &str = "Action=ApplyPendingMaintenanceAction&ApplyAction=db-upgrade
 
 #[tokio::test]
 async fn a_newer_minor_version_is_offered_until_it_is_taken() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("old", "&EngineVersion=15.17").await;
     world.available("new", "&EngineVersion=15.18").await;
     let found = world.ok(DESCRIBE).await;

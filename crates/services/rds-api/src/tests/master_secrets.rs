@@ -3,14 +3,14 @@
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method};
 use quorate_base::UnixMillis;
-use quorate_rds::model::{Instance, Secret};
-use quorate_rds::secrets::MasterPasswords;
+use quorate_rds::model::{Instance, MasterUserSecret};
+use quorate_rds::secrets::MasterSecretOwners;
 use quorate_secrets::{SecretsController, SecretsService};
 use serde_json::{Value, json};
 
-use quorate_wire::service::{Call, Service};
+use quorate_wire::service::{AwsService, VerifiedCall};
 
-use crate::tests::world::World;
+use crate::tests::fixture::ApiFixture;
 
 const CREATE: &str = "Action=CreateDBInstance&DBInstanceClass=db.t3.micro&Engine=postgres&MasterUsername=app\
                       &AllocatedStorage=20&DBInstanceIdentifier=one&ManageMasterUserPassword=true";
@@ -18,14 +18,14 @@ const SHOW: &str = "Action=DescribeDBInstances&DBInstanceIdentifier=one";
 const MODIFY: &str = "Action=ModifyDBInstance&DBInstanceIdentifier=one";
 const ARN: &str = "DBInstance/MasterUserSecret/SecretArn";
 
-async fn call(world: &World, operation: &str, body: Value) -> (u16, Value) {
+async fn call(world: &ApiFixture, operation: &str, body: Value) -> (u16, Value) {
     let service = SecretsService::new(
         [("us-east-1".parse().unwrap(), world.catalog.clone())],
-        &MasterPasswords,
+        &MasterSecretOwners,
         false,
     );
     let target = HeaderValue::try_from(format!("secretsmanager.{operation}")).unwrap();
-    let call = Call {
+    let call = VerifiedCall {
         region: "us-east-1".parse().unwrap(),
         account: quorate_base::AccountId::default(),
         access_key: "AKIATEST".into(),
@@ -41,7 +41,7 @@ async fn call(world: &World, operation: &str, body: Value) -> (u16, Value) {
     (response.status().as_u16(), answer)
 }
 
-async fn password(world: &World, secret: &str) -> String {
+async fn password(world: &ApiFixture, secret: &str) -> String {
     let (status, answer) = call(world, "GetSecretValue", json!({ "SecretId": secret })).await;
     assert_eq!(status, 200, "{answer}");
     let value: Value = serde_json::from_str(answer["SecretString"].as_str().unwrap()).unwrap();
@@ -50,7 +50,7 @@ async fn password(world: &World, secret: &str) -> String {
 }
 
 /// Applies the pending password, as the controller and the agent would.
-async fn give_to_engine(world: &World) {
+async fn give_to_engine(world: &ApiFixture) {
     let take = |instance: &mut Instance| {
         let verifier = instance.pending.master_verifier.take().unwrap();
         assert!(verifier != instance.settings.master_verifier);
@@ -63,7 +63,7 @@ async fn give_to_engine(world: &World) {
 
 #[tokio::test]
 async fn a_password_that_rds_makes_is_read_rotated_and_taken_back() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.ok(CREATE).await;
     world.settle("one").await;
     let answer = world.ok(SHOW).await;
@@ -138,7 +138,14 @@ async fn a_password_that_rds_makes_is_read_rotated_and_taken_back() {
     let own = "&ManageMasterUserPassword=false&MasterUserPassword=secret99";
     world.ok(&format!("{MODIFY}{own}")).await;
     assert_eq!(world.ok(SHOW).await.text(ARN), None);
-    assert!(world.catalog.list::<Secret>().await.unwrap().is_empty());
+    assert!(
+        world
+            .catalog
+            .list::<MasterUserSecret>()
+            .await
+            .unwrap()
+            .is_empty()
+    );
     let (status, gone) = call(&world, "GetSecretValue", json!({ "SecretId": arn })).await;
     assert_eq!(
         (status, &gone["__type"]),
@@ -148,7 +155,7 @@ async fn a_password_that_rds_makes_is_read_rotated_and_taken_back() {
 
 #[tokio::test]
 async fn a_users_secret_has_versions_and_a_recovery_window() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let first = json!({ "Name": "app/db-login", "SecretString": "one", "ClientRequestToken": "1" });
     let made = call(&world, "CreateSecret", first.clone()).await;
     assert_eq!(call(&world, "CreateSecret", first).await, made);
@@ -219,7 +226,7 @@ const DAY_MS: u64 = 24 * 3_600_000;
 
 #[tokio::test]
 async fn a_password_is_changed_after_seven_days_once_its_owner_is_available() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world
         .ok(
             "Action=CreateDBInstance&DBInstanceClass=db.t3.micro&Engine=postgres&MasterUsername=app\
@@ -227,10 +234,10 @@ async fn a_password_is_changed_after_seven_days_once_its_owner_is_available() {
         )
         .await;
     let view = world.catalog.view();
-    let made = view.list::<Secret>().unwrap()[0].record.clone();
+    let made = view.list::<MasterUserSecret>().unwrap()[0].record.clone();
     let after = |days: u64| UnixMillis(made.changed_at.0 + days * DAY_MS);
     assert!(
-        SecretsController(&MasterPasswords)
+        SecretsController(&MasterSecretOwners)
             .due(view, after(8))
             .unwrap()
             .is_empty(),
@@ -238,18 +245,18 @@ async fn a_password_is_changed_after_seven_days_once_its_owner_is_available() {
     );
     world.settle("one").await;
     assert!(
-        SecretsController(&MasterPasswords)
+        SecretsController(&MasterSecretOwners)
             .due(view, after(6))
             .unwrap()
             .is_empty()
     );
-    for plan in SecretsController(&MasterPasswords)
+    for plan in SecretsController(&MasterSecretOwners)
         .due(view, after(7))
         .unwrap()
     {
         world.catalog.commit(plan.txn).await.unwrap();
     }
-    let rotated = &view.list::<Secret>().unwrap()[0].record;
+    let rotated = &view.list::<MasterUserSecret>().unwrap()[0].record;
     assert_eq!(rotated.previous.as_ref(), Some(&made.current));
     let instance = world.instance("one").await;
     assert!(instance.pending.master_verifier.is_some() && instance.pending.apply_now);

@@ -2,17 +2,17 @@
 
 mod blue_green;
 mod controller;
+pub(crate) mod fixture;
 mod groups;
+mod iam_auth;
 mod instances;
 mod log_files;
 mod maintenance;
 mod master_secrets;
 mod modifications;
 mod offerings;
-mod recorded;
 mod replicas;
 mod snapshots;
-mod tokens;
+mod stored_options;
 mod unavailable;
 mod upgrades;
-pub(crate) mod world;

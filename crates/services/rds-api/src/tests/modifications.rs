@@ -1,13 +1,13 @@
 //! Which modifications apply at once, and which become pending.
 
-use quorate_rds::model::Status;
+use quorate_rds::model::InstanceStatus;
 
-use super::world::{CREATE, World};
+use super::fixture::{ApiFixture, CREATE};
 
 const MODIFY: &str = "Action=ModifyDBInstance&DBInstanceIdentifier=one";
 
-async fn world() -> World {
-    let world = World::new().await;
+async fn world() -> ApiFixture {
+    let world = ApiFixture::new().await;
     world.available("one", "&EngineVersion=15.17").await;
     world
 }
@@ -121,7 +121,7 @@ async fn a_new_identifier_must_be_free() {
         Some("three")
     );
     let taken = world
-        .refused(&format!("{}three", super::world::CREATE))
+        .refused(&format!("{}three", super::fixture::CREATE))
         .await;
     assert_eq!(taken.1, "DBInstanceAlreadyExists");
     world
@@ -180,7 +180,7 @@ async fn modifications_that_cannot_be_are_refused() {
         assert!(message.contains(part), "{message}");
     }
     world
-        .change("one", |instance| instance.status = Status::Creating)
+        .change("one", |instance| instance.status = InstanceStatus::Creating)
         .await;
     let (_, code, message) = world.refused(&format!("{MODIFY}&MultiAZ=true")).await;
     assert_eq!(code, "InvalidDBInstanceState");
@@ -189,7 +189,7 @@ async fn modifications_that_cannot_be_are_refused() {
 
 #[tokio::test]
 async fn a_minor_version_stands_for_older_ones() {
-    let world = World::with_versions(&["15.18", "15.17"]).await;
+    let world = ApiFixture::with_versions(&["15.18", "15.17"]).await;
     let reported = async |action: &str| {
         let answer = world.ok(action).await;
         answer.text("DBInstance/EngineVersion").unwrap().to_owned()

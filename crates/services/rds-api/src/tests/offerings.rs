@@ -4,11 +4,11 @@ use quorate_base::UnixMillis;
 use quorate_control::Txn;
 use quorate_rds::model::{Event, EventCategory, EventSource};
 
-use super::world::World;
+use super::fixture::ApiFixture;
 
 #[tokio::test]
 async fn versions_are_those_that_hosts_have() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let answer = world
         .ok("Action=DescribeDBEngineVersions&Engine=postgres")
         .await;
@@ -44,7 +44,7 @@ async fn versions_are_those_that_hosts_have() {
 
 #[tokio::test]
 async fn options_combine_versions_classes_and_storage() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let answer = world
         .ok("Action=DescribeOrderableDBInstanceOptions&Engine=postgres&EngineVersion=16.9&DBInstanceClass=db.t3.micro")
         .await;
@@ -75,7 +75,7 @@ async fn options_combine_versions_classes_and_storage() {
 
 #[tokio::test]
 async fn events_are_found_by_source_category_and_time() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let now = UnixMillis::now().0;
     for (n, (at, id, category)) in [
         (now - 7_200_000, "one", EventCategory::Creation),

@@ -1,8 +1,8 @@
 //! Tests of the RDS API for read replicas: creation, limits and promotion.
 
-use quorate_rds::model::Order;
+use quorate_rds::model::InstanceOperation;
 
-use super::world::World;
+use super::fixture::ApiFixture;
 
 fn replica(id: &str, source: &str) -> String {
     format!(
@@ -12,7 +12,7 @@ fn replica(id: &str, source: &str) -> String {
 
 #[tokio::test]
 async fn a_replica_takes_its_sources_settings_over() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("main", "&MultiAZ=true&DBName=shop").await;
     let arn = "arn:aws:rds:us-east-1:123456789012:db:main";
     let answer = world
@@ -42,8 +42,8 @@ async fn a_replica_takes_its_sources_settings_over() {
 
 #[tokio::test]
 async fn replicas_need_backups_and_an_available_source() {
-    let world = World::new().await;
-    world.ok(&format!("{}main", super::world::CREATE)).await;
+    let world = ApiFixture::new().await;
+    world.ok(&format!("{}main", super::fixture::CREATE)).await;
     assert_eq!(
         world.refused(&replica("copy", "main")).await.1,
         "InvalidDBInstanceState"
@@ -75,7 +75,7 @@ async fn replicas_need_backups_and_an_available_source() {
 
 #[tokio::test]
 async fn three_replicas_may_follow_one_another() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("r0", "").await;
     for depth in 1..=3 {
         let id = format!("r{depth}");
@@ -92,7 +92,7 @@ async fn three_replicas_may_follow_one_another() {
 
 #[tokio::test]
 async fn a_source_has_fifteen_replicas_at_most() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("main", "").await;
     for n in 0..15 {
         world.ok(&replica(&format!("copy{n}"), "main")).await;
@@ -105,7 +105,7 @@ async fn a_source_has_fifteen_replicas_at_most() {
 
 #[tokio::test]
 async fn promotion_is_an_order_for_replicas_alone() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("main", "").await;
     let (_, code, message) = world
         .refused("Action=PromoteReadReplica&DBInstanceIdentifier=main")
@@ -131,6 +131,6 @@ async fn promotion_is_an_order_for_replicas_alone() {
         .await;
     assert_eq!(answer.text("DBInstanceStatus"), Some("modifying"));
     let copy = world.instance("copy").await;
-    assert_eq!(copy.order, Some(Order::Promote));
+    assert_eq!(copy.order, Some(InstanceOperation::Promote));
     assert_eq!(copy.settings.backup_retention_days, 3);
 }

@@ -1,23 +1,23 @@
 //! Snapshots of instances: asked for, described, copied, shared, restored, deleted, refused.
 
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 use quorate_rds::model::SnapshotStatus;
-use quorate_rds::model::{Desired, Snapshot, SnapshotObject, Status};
+use quorate_rds::model::{DesiredState, InstanceStatus, Snapshot, SnapshotObject};
 
-use crate::tests::world::World;
+use crate::tests::fixture::ApiFixture;
 
 const TAKE: &str = "Action=CreateDBSnapshot&DBInstanceIdentifier=one&DBSnapshotIdentifier=";
 const RESTORE: &str =
     "Action=RestoreDBInstanceFromDBSnapshot&DBSnapshotIdentifier=snap&DBInstanceIdentifier=";
 
-impl World {
-    async fn snapshot_of_instance(&self, id: &str) -> Stored<Snapshot> {
+impl ApiFixture {
+    async fn snapshot_of_instance(&self, id: &str) -> StoredRecord<Snapshot> {
         self.catalog.read(id).await.unwrap().unwrap()
     }
 
     /// An instance with a snapshot that is in the archive.
-    async fn with_instance_snapshot() -> World {
-        let world = World::new().await;
+    async fn with_instance_snapshot() -> ApiFixture {
+        let world = ApiFixture::new().await;
         world.available("one", "&Port=5433").await;
         world.ok(&format!("{TAKE}Snap")).await;
         let change = |snapshot: &mut Snapshot| {
@@ -45,7 +45,7 @@ impl World {
 
 #[tokio::test]
 async fn a_snapshot_is_an_intent_with_the_current_settings() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("one", "").await;
     let answer = world.ok(&format!("{TAKE}Snap")).await;
     assert_eq!(answer.text("DBSnapshot/Status"), Some("creating"));
@@ -57,7 +57,9 @@ async fn a_snapshot_is_an_intent_with_the_current_settings() {
     let (_, code, _) = world.refused(&format!("{RESTORE}two")).await;
     assert_eq!(code, "InvalidDBSnapshotState", "it is not there yet");
     world
-        .change("one", |instance| instance.status = Status::Modifying)
+        .change("one", |instance| {
+            instance.status = InstanceStatus::Modifying
+        })
         .await;
     let (_, code, _) = world.refused(&format!("{TAKE}other")).await;
     assert_eq!(code, "InvalidDBInstanceState");
@@ -65,7 +67,7 @@ async fn a_snapshot_is_an_intent_with_the_current_settings() {
 
 #[tokio::test]
 async fn a_restored_instance_has_the_accounts_of_the_snapshot_and_what_the_request_says() {
-    let world = World::with_instance_snapshot().await;
+    let world = ApiFixture::with_instance_snapshot().await;
     let restored = format!("{RESTORE}two&DBInstanceClass=db.m5.large&MultiAZ=true");
     let answer = world.ok(&restored).await;
     assert_eq!(answer.text("DBInstance/DBInstanceStatus"), Some("creating"));
@@ -104,7 +106,7 @@ async fn a_restored_instance_has_the_accounts_of_the_snapshot_and_what_the_reque
 
 #[tokio::test]
 async fn copies_outlive_their_source_and_automated_ones_are_nobodys_to_delete() {
-    let world = World::with_instance_snapshot().await;
+    let world = ApiFixture::with_instance_snapshot().await;
     let copy = "Action=CopyDBSnapshot&SourceDBSnapshotIdentifier=snap&TargetDBSnapshotIdentifier=";
     world.ok(&format!("{copy}again")).await;
     let unlinked = "arn:aws:rds:eu-west-1:123456789012:snapshot:snap";
@@ -146,7 +148,7 @@ async fn copies_outlive_their_source_and_automated_ones_are_nobodys_to_delete() 
 
 #[tokio::test]
 async fn a_snapshot_is_shared_and_tagged() {
-    let world = World::with_instance_snapshot().await;
+    let world = ApiFixture::with_instance_snapshot().await;
     let share = "Action=ModifyDBSnapshotAttribute&DBSnapshotIdentifier=snap&AttributeName=restore";
     let answer = world
         .ok(&format!(
@@ -169,7 +171,7 @@ async fn a_snapshot_is_shared_and_tagged() {
 
 #[tokio::test]
 async fn an_instance_that_leaves_a_snapshot_waits_for_it() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("one", "").await;
     let delete = "Action=DeleteDBInstance&DBInstanceIdentifier=one";
     let last = format!("{delete}&FinalDBSnapshotIdentifier=last");
@@ -178,7 +180,7 @@ async fn an_instance_that_leaves_a_snapshot_waits_for_it() {
     let instance = world.instance("one").await;
     assert_eq!(
         (instance.desired, instance.final_snapshot.as_deref()),
-        (Desired::Running, Some("last"))
+        (DesiredState::Running, Some("last"))
     );
     let (_, code, _) = world
         .refused(&format!("{delete}&SkipFinalSnapshot=true"))
@@ -188,7 +190,7 @@ async fn an_instance_that_leaves_a_snapshot_waits_for_it() {
 
 #[tokio::test]
 async fn an_instance_is_backing_up_while_a_snapshot_is_taken_and_can_be_modified() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("one", "").await;
     let status = async || {
         let answer = world.ok("Action=DescribeDBInstances").await;

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use quorate_control::{Backend, Boxed, Catalog, CatalogError, Outcome, Txn, View};
+use quorate_control::{BoxedFuture, Catalog, CatalogBackend, CatalogError, Txn, TxnOutcome, View};
 
-use super::world::{CREATE, World};
+use super::fixture::{ApiFixture, CREATE};
 
 /// A catalog without a quorum.
 #[derive(Default)]
-struct Down(View);
+struct UnavailableCatalog(View);
 
-impl Backend for Down {
-    fn commit(&self, _txn: Txn) -> Boxed<'_, Result<Outcome, CatalogError>> {
+impl CatalogBackend for UnavailableCatalog {
+    fn commit(&self, _txn: Txn) -> BoxedFuture<'_, Result<TxnOutcome, CatalogError>> {
         Box::pin(async {
             Err(CatalogError::Unavailable(String::from(
                 "two zones are gone",
@@ -19,7 +19,7 @@ impl Backend for Down {
         })
     }
 
-    fn read_barrier(&self) -> Boxed<'_, Result<(), CatalogError>> {
+    fn read_barrier(&self) -> BoxedFuture<'_, Result<(), CatalogError>> {
         Box::pin(async {
             Err(CatalogError::Unavailable(String::from(
                 "two zones are gone",
@@ -34,7 +34,7 @@ impl Backend for Down {
 
 #[tokio::test]
 async fn a_catalog_without_a_quorum_is_a_503_that_clients_retry() {
-    let world = World::over(Catalog::new(Arc::new(Down::default())));
+    let world = ApiFixture::over(Catalog::new(Arc::new(UnavailableCatalog::default())));
     let (status, code, message) = world.refused("Action=DescribeDBInstances").await;
     assert_eq!((status, code.as_str()), (503, "ServiceUnavailable"));
     assert!(message.contains("quorum"), "{message}");
@@ -42,7 +42,7 @@ async fn a_catalog_without_a_quorum_is_a_503_that_clients_retry() {
 
 #[tokio::test]
 async fn a_region_whose_nodes_have_not_reported_is_a_503_that_clients_retry() {
-    let world = World::over(Catalog::in_memory());
+    let world = ApiFixture::over(Catalog::in_memory());
     let (status, code, _) = world.refused(&format!("{CREATE}x")).await;
     assert_eq!((status, code.as_str()), (503, "ServiceUnavailable"));
 }

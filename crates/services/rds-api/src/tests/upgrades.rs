@@ -1,15 +1,15 @@
 //! Requests for another major version.
 
-use quorate_rds::model::Host;
+use quorate_rds::model::HostEngineList;
 
-use super::world::World;
+use super::fixture::ApiFixture;
 
 const MODIFY: &str =
     "Action=ModifyDBInstance&DBInstanceIdentifier=one&AllowMajorVersionUpgrade=true";
 
 #[tokio::test]
 async fn later_major_versions_are_targets_of_upgrades() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let describe = "Action=DescribeDBEngineVersions&Engine=postgres&EngineVersion=15.17";
     let answer = world.ok(describe).await;
     let answer = &answer.all("DBEngineVersion")[0];
@@ -26,7 +26,7 @@ async fn later_major_versions_are_targets_of_upgrades() {
 
 #[tokio::test]
 async fn a_major_version_waits_with_the_parameter_group_that_it_needs() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("one", "&EngineVersion=15.18").await;
     for (requested, view) in [("16", "16.9"), ("16.4", "16.4"), ("16.9", "16.9")] {
         let answer = world
@@ -50,7 +50,7 @@ async fn a_major_version_waits_with_the_parameter_group_that_it_needs() {
 
 #[tokio::test]
 async fn a_group_of_ones_own_is_followed_by_one_that_is_named() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     for family in ["postgres15", "postgres16"] {
         let create = "Action=CreateDBParameterGroup&Description=d";
         let named = format!("&DBParameterGroupName=of-{family}&DBParameterGroupFamily={family}");
@@ -91,7 +91,7 @@ async fn a_group_of_ones_own_is_followed_by_one_that_is_named() {
 
 #[tokio::test]
 async fn a_replica_goes_with_its_source_and_a_host_without_the_version_stands_in_the_way() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("one", "&EngineVersion=15.18").await;
     let upgrade = format!("{MODIFY}&EngineVersion=16.9");
     let older = world.refused(&format!("{MODIFY}&EngineVersion=14.9")).await;
@@ -113,7 +113,7 @@ async fn a_replica_goes_with_its_source_and_a_host_without_the_version_stands_in
     );
     world.ok(&upgrade).await;
 
-    let without = |host: &mut Host| {
+    let without = |host: &mut HostEngineList| {
         host.engines.retain(|engine| engine.version != "16.9");
         true
     };

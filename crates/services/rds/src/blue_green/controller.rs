@@ -4,25 +4,33 @@
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Controller, Endpoint, Plan, Roster, Txn, View, key_of};
+use quorate_control::{
+    CatalogError, Controller, Endpoint, NodeRoster, PlannedChange, Txn, View, key_of,
+};
 
-use super::{Deployment, Pair, Side, SideState, Stage, rename};
+use super::{
+    BlueGreenDeployment, BlueGreenPair, BlueGreenSide, BlueGreenSideState, BlueGreenStage, rename,
+};
 use crate::clusters::model::Cluster;
-use crate::clusters::records::member_endpoint_id;
+use crate::clusters::transitions::member_endpoint_id;
 use crate::events::ResourceOwner;
-use crate::model::{Access, Instance};
+use crate::model::{ClientAccess, Instance};
 use crate::offerings::is_major_upgrade;
 use crate::parameters::{WRITABLE, replica_settings};
 
 /// The controller of blue/green deployments, which advances them through their stages.
-pub struct DeploymentController {
+pub struct BlueGreenController {
     owner: ResourceOwner,
     is_switching: bool,
 }
 
-impl Controller for DeploymentController {
-    fn plans(&mut self, view: &View, _roster: Roster) -> Result<Vec<Plan>, CatalogError> {
-        let deployments = view.list::<Deployment>()?;
+impl Controller for BlueGreenController {
+    fn plans(
+        &mut self,
+        view: &View,
+        _roster: NodeRoster,
+    ) -> Result<Vec<PlannedChange>, CatalogError> {
+        let deployments = view.list::<BlueGreenDeployment>()?;
         let mut plans = Vec::new();
         self.is_switching = deployments.iter().any(|it| it.record.stage.is_switching());
         for stored in deployments {
@@ -31,8 +39,8 @@ impl Controller for DeploymentController {
                 stored.record.name, stored.record.stage
             );
             plans.extend(
-                self.decide(view, &Pair::read(view, stored)?, UnixMillis::now())?
-                    .map(|txn| Plan { txn, what }),
+                self.decide(view, &BlueGreenPair::read(view, stored)?, UnixMillis::now())?
+                    .map(|txn| PlannedChange { txn, what }),
             );
         }
         Ok(plans)
@@ -40,7 +48,7 @@ impl Controller for DeploymentController {
 
     fn inputs(&self) -> Vec<String> {
         vec![
-            key_of::<Deployment>(""),
+            key_of::<BlueGreenDeployment>(""),
             key_of::<Instance>(""),
             key_of::<Cluster>(""),
         ]
@@ -51,10 +59,10 @@ impl Controller for DeploymentController {
     }
 }
 
-impl DeploymentController {
+impl BlueGreenController {
     /// A controller for this region.
-    pub fn new(owner: ResourceOwner) -> DeploymentController {
-        DeploymentController {
+    pub fn new(owner: ResourceOwner) -> BlueGreenController {
+        BlueGreenController {
             owner,
             is_switching: false,
         }
@@ -64,37 +72,37 @@ impl DeploymentController {
     pub fn decide(
         &self,
         view: &View,
-        pair: &Pair,
+        pair: &BlueGreenPair,
         now: UnixMillis,
     ) -> Result<Option<Txn>, CatalogError> {
         let mut next = pair.clone();
         let mut txn = Txn::new();
         let deployment = &pair.stored.record;
-        let invalid = |why: &str| Stage::Invalid(why.to_owned());
+        let invalid = |why: &str| BlueGreenStage::Invalid(why.to_owned());
         match (pair.stage(), pair.sides()) {
-            (Stage::Deleting, _) => return removal(view, pair),
-            (Stage::Completed | Stage::Invalid(_), _) => next.enter(pair.stage().clone()),
-            (Stage::Opening, None) if pair.green.is_some() => next.enter(Stage::Completed),
+            (BlueGreenStage::Deleting, _) => return removal(view, pair),
+            (BlueGreenStage::Completed | BlueGreenStage::Invalid(_), _) => next.enter(pair.stage().clone()),
+            (BlueGreenStage::Opening, None) if pair.green.is_some() => next.enter(BlueGreenStage::Completed),
             (_, None) => next.enter(invalid("One of the two sides was deleted.")),
             // Copy the master password to the green side, because roles are not replicated.
             (_, Some((blue, green))) if blue.master() != green.master() => next.green.iter_mut().for_each(|it| it.set_master_password(blue.master().1.clone())),
-            (Stage::Publishing | Stage::Copying(_), Some((_, green))) if !green.is_replica() => next.enter(invalid("The green side was promoted.")),
-            (Stage::Copying(_) | Stage::Detaching(_) | Stage::Upgrading, Some((_, green))) if green.has_failed() => next.enter(invalid("The green side does not start: its events say why.")),
-            (Stage::Upgrading, Some((_, green))) if green.is_settled() => {
+            (BlueGreenStage::Publishing | BlueGreenStage::Copying(_), Some((_, green))) if !green.is_replica() => next.enter(invalid("The green side was promoted.")),
+            (BlueGreenStage::Copying(_) | BlueGreenStage::Detaching(_) | BlueGreenStage::Upgrading, Some((_, green))) if green.has_failed() => next.enter(invalid("The green side does not start: its events say why.")),
+            (BlueGreenStage::Upgrading, Some((_, green))) if green.is_settled() => {
                 let (engine, version, _) = green.engine();
                 if is_major_upgrade(engine, version, &deployment.target.version) {
                     next.enter(invalid("The green side could not be upgraded: its events say why."));
                 } else {
                     txn = next.complete_green();
-                    next.enter(Stage::Subscribing);
+                    next.enter(BlueGreenStage::Subscribing);
                 }
             }
-            (Stage::Comparing(deadline), _) if now.0 >= deadline.0 + pair.stored.record.scan_ms => next.cancel("The green side did not catch up, or the tables were not compared, within SwitchoverTimeout."),
-            (Stage::Closed(deadline, _), _) if now >= *deadline => next.cancel("The green side did not apply the last changes in time."),
-            (Stage::Closed(_, epoch), Some((blue, _))) if blue.writer().is_none_or(|it| it.epoch != *epoch) => next.cancel("The blue side lost its writer."),
-            (Stage::Opening, Some((blue, green))) if green.is_in_force(view)? => {
+            (BlueGreenStage::Comparing(deadline), _) if now.0 >= deadline.0 + pair.stored.record.scan_ms => next.cancel("The green side did not catch up, or the tables were not compared, within SwitchoverTimeout."),
+            (BlueGreenStage::Closed(deadline, _), _) if now >= *deadline => next.cancel("The green side did not apply the last changes in time."),
+            (BlueGreenStage::Closed(_, epoch), Some((blue, _))) if blue.writer().is_none_or(|it| it.epoch != *epoch) => next.cancel("The blue side lost its writer."),
+            (BlueGreenStage::Opening, Some((blue, green))) if green.is_in_force(view)? => {
                 let (txn, old_name) = rename::exchange(view, deployment, blue, green)?;
-                let mut record = Deployment { stage: Stage::Completed, ..deployment.clone() };
+                let mut record = BlueGreenDeployment { stage: BlueGreenStage::Completed, ..deployment.clone() };
                 let arn = |name| format!("arn:aws:rds:{}:{}:{}:{name}", self.owner.region, self.owner.account, blue.kind());
                 (record.blue.arn, record.green.arn) = (arn(old_name.as_str()), arn(blue.name()));
                 let mut news = format!("Switchover completed. The former blue side is {old_name}, and is read-only.");
@@ -114,10 +122,10 @@ impl DeploymentController {
 }
 
 /// The transaction that removes a blue/green deployment's record. Its remaining sides become ordinary databases.
-fn removal(view: &View, pair: &Pair) -> Result<Option<Txn>, CatalogError> {
+fn removal(view: &View, pair: &BlueGreenPair) -> Result<Option<Txn>, CatalogError> {
     let deployment = &pair.stored.record;
-    let is_done = |side: &Option<Side>, state: &SideState| {
-        state.is_unlinked || side.as_ref().is_none_or(Side::is_replica)
+    let is_done = |side: &Option<BlueGreenSide>, state: &BlueGreenSideState| {
+        state.is_unlinked || side.as_ref().is_none_or(BlueGreenSide::is_replica)
     };
     if !is_done(&pair.blue, &deployment.blue) || !is_done(&pair.green, &deployment.green) {
         return Ok(None);
@@ -131,7 +139,7 @@ fn removal(view: &View, pair: &Pair) -> Result<Option<Txn>, CatalogError> {
     });
     for side in pair.blue.iter().chain(&pair.green) {
         let mut opened = side.clone();
-        opened.set_access(Access::Open);
+        opened.set_access(ClientAccess::Open);
         txn = side.write(view, txn, &opened)?;
     }
     Ok(Some(txn))

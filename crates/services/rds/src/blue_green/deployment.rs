@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_base::{Epoch, UnixMillis};
 use quorate_control::Record;
-use quorate_engines::Position;
+use quorate_engines::CutoverLogPosition;
 use serde::{Deserialize, Serialize};
 
 use crate::clusters::model::ClusterMember;
@@ -12,7 +12,7 @@ use crate::model::{Instance, Tag};
 
 /// A blue/green deployment. Id in the catalog: `BlueGreenDeploymentIdentifier`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Deployment {
+pub struct BlueGreenDeployment {
     /// The time spent scanning tables in the current stage. Scans block no client, so they do not count against the switchover's
     /// timeout.
     #[serde(default)]
@@ -26,15 +26,15 @@ pub struct Deployment {
     /// The suffix of the identifiers of the blue/green deployment's green side.
     pub suffix: String,
     /// The side that serves before the switchover.
-    pub blue: SideState,
+    pub blue: BlueGreenSideState,
     /// The side that serves after the switchover.
-    pub green: SideState,
+    pub green: BlueGreenSideState,
     /// The changes that the green side gets.
-    pub target: Target,
+    pub target: GreenSettings,
     /// How far the deployment has come.
-    pub stage: Stage,
+    pub stage: BlueGreenStage,
     /// The log position at which the green side was detached from the blue one.
-    pub fork: Position,
+    pub fork: CutoverLogPosition,
     /// Why the last switchover was canceled.
     pub canceled: Option<String>,
     /// The green side's read replicas and readers, whose creation waits until it is upgraded. Their endpoints exist from the
@@ -46,7 +46,7 @@ pub struct Deployment {
 
 /// The blue or green side's state, and the report of its writer's agent.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SideState {
+pub struct BlueGreenSideState {
     /// The resource id of the side's instance or cluster.
     pub resource_id: String,
     /// This side's last ARN, which is still reported after the side is deleted.
@@ -59,7 +59,7 @@ pub struct SideState {
 
 /// The settings that the green side gets once it is detached from the blue side's physical replication.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Target {
+pub struct GreenSettings {
     /// The green side's engine version.
     pub version: String,
     /// The version that users see in place of `version`.
@@ -76,13 +76,13 @@ pub struct Target {
 
 /// The stage of a blue/green deployment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Stage {
+pub enum BlueGreenStage {
     /// The blue side is validated, and begins to retain its changes for replication. The green side is still its read replica.
     Publishing,
     /// The green side replays the blue side's log up to this position, from which the blue side retains its changes.
-    Copying(Position),
+    Copying(CutoverLogPosition),
     /// The green replica is being promoted, at this log position or later.
-    Detaching(Position),
+    Detaching(CutoverLogPosition),
     /// The green side is changed to its target engine version, instance class and parameter groups.
     Upgrading,
     /// The green side's standby, replicas and readers are created, and it subscribes to the blue side's changes.
@@ -105,22 +105,25 @@ pub enum Stage {
     Deleting,
 }
 
-impl Stage {
+impl BlueGreenStage {
     /// Whether a switchover is in progress.
     pub fn is_switching(&self) -> bool {
         matches!(
             self,
-            Stage::Comparing(_) | Stage::Closed(..) | Stage::Opening
+            BlueGreenStage::Comparing(_) | BlueGreenStage::Closed(..) | BlueGreenStage::Opening
         )
     }
 
     /// Whether replication from the blue side to the green side has ended permanently.
     pub fn is_over(&self) -> bool {
-        matches!(self, Stage::Completed | Stage::Invalid(_) | Stage::Deleting)
+        matches!(
+            self,
+            BlueGreenStage::Completed | BlueGreenStage::Invalid(_) | BlueGreenStage::Deleting
+        )
     }
 }
 
-impl Deployment {
+impl BlueGreenDeployment {
     /// The identifier of the green copy of the instance or cluster `blue`.
     pub fn green_name(&self, blue: &str) -> String {
         format!("{blue}{}", self.suffix)
@@ -140,7 +143,7 @@ impl Deployment {
     /// The controller then opens the blue side to clients.
     pub fn abandon(&mut self) {
         if !self.stage.is_over() {
-            self.stage = Stage::Invalid(String::from(
+            self.stage = BlueGreenStage::Invalid(String::from(
                 "The region was recovered from a disaster. Create the deployment again.",
             ));
         }
@@ -152,7 +155,7 @@ impl Deployment {
     }
 }
 
-impl Record for Deployment {
+impl Record for BlueGreenDeployment {
     const TABLE: &'static str = "rds/blue-green";
     const VERSION: u32 = 1;
 

@@ -1,6 +1,6 @@
 //! Blue/green deployments: their records, and the decisions about them (`docs/design/blue-green.md`).
 //!
-//! Invariant: until a deployment is deleted, at most one of its sides has `Access::Open`.
+//! Invariant: until a deployment is deleted, at most one of its sides has `ClientAccess::Open`.
 //! Must not know how an engine replicates: `quorate_rds_agent::cutover` does the work on the servers.
 
 mod controller;
@@ -10,8 +10,8 @@ mod provision;
 mod rename;
 mod side;
 
-pub use controller::DeploymentController;
-pub use deployment::{Deployment, Stage};
-pub use deployment::{SideState, Target};
-pub use pair::Pair;
-pub use side::{Side, Writer};
+pub use controller::BlueGreenController;
+pub use deployment::{BlueGreenDeployment, BlueGreenStage};
+pub use deployment::{BlueGreenSideState, GreenSettings};
+pub use pair::BlueGreenPair;
+pub use side::{BlueGreenSide, BlueGreenWriter};

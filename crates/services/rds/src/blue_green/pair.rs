@@ -1,49 +1,53 @@
 //! A blue/green deployment together with its blue and green databases, which change in one catalog transaction.
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Stored, Txn, View};
+use quorate_control::{CatalogError, StoredRecord, Txn, View};
 
-use super::{Deployment, Side, Stage};
+use super::{BlueGreenDeployment, BlueGreenSide, BlueGreenStage};
 use crate::events::{ResourceOwner, cluster_event, instance_event};
-use crate::model::{Access, EventCategory, Instance};
+use crate::model::{ClientAccess, EventCategory, Instance};
 use crate::parameters::lost_replica_settings;
-use crate::proxies::Drain;
+use crate::proxies::ProxyDrainRequest;
 
 /// A blue/green deployment with its blue and green databases (sides). A side is none once it is deleted.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Pair {
+pub struct BlueGreenPair {
     /// The deployment's record.
-    pub stored: Stored<Deployment>,
+    pub stored: StoredRecord<BlueGreenDeployment>,
     /// The database that serves before the switchover.
-    pub blue: Option<Side>,
+    pub blue: Option<BlueGreenSide>,
     /// The database that serves after the switchover.
-    pub green: Option<Side>,
+    pub green: Option<BlueGreenSide>,
 }
 
-impl Pair {
+impl BlueGreenPair {
     /// Looks up a deployment's two sides.
-    pub fn read(view: &View, stored: Stored<Deployment>) -> Result<Pair, CatalogError> {
-        Ok(Pair {
-            blue: Side::find(view, &stored.record.blue.resource_id)?,
-            green: Side::find(view, &stored.record.green.resource_id)?,
+    pub fn read(
+        view: &View,
+        stored: StoredRecord<BlueGreenDeployment>,
+    ) -> Result<BlueGreenPair, CatalogError> {
+        Ok(BlueGreenPair {
+            blue: BlueGreenSide::find(view, &stored.record.blue.resource_id)?,
+            green: BlueGreenSide::find(view, &stored.record.green.resource_id)?,
             stored,
         })
     }
 
     /// How far the deployment has come.
-    pub fn stage(&self) -> &Stage {
+    pub fn stage(&self) -> &BlueGreenStage {
         &self.stored.record.stage
     }
 
     /// The blue and the green side, while both exist.
-    pub fn sides(&self) -> Option<(&Side, &Side)> {
+    pub fn sides(&self) -> Option<(&BlueGreenSide, &BlueGreenSide)> {
         self.blue.as_ref().zip(self.green.as_ref())
     }
 
     /// Why the green side is not replicating, or which changes it misses. A side without a writer has no agent to report that.
     pub fn trouble(&self) -> Option<String> {
         let deployment = &self.stored.record;
-        let is_subscribed = *self.stage() == Stage::Following || self.stage().is_switching();
+        let is_subscribed =
+            *self.stage() == BlueGreenStage::Following || self.stage().is_switching();
         let away = self
             .blue
             .iter()
@@ -56,19 +60,21 @@ impl Pair {
     }
 
     /// Enters a deployment stage, and sets each side's client access for it.
-    pub fn enter(&mut self, stage: Stage) {
+    pub fn enter(&mut self, stage: BlueGreenStage) {
         self.stored.record.scan_ms = 0;
-        use Access::{Closed, Open, ReadOnly};
+        use ClientAccess::{Closed, Open, ReadOnly};
         let accesses = match stage {
-            Stage::Comparing(_) => Some([Open, Closed]),
-            Stage::Closed(..) => Some([Closed, Closed]),
+            BlueGreenStage::Comparing(_) => Some([Open, Closed]),
+            BlueGreenStage::Closed(..) => Some([Closed, Closed]),
             // Open the old blue side read-only, but not before the green side has stopped replicating from it. Until then, a write
             // to the blue side would still reach the green one.
-            Stage::Completed if self.stored.record.green.is_unlinked || self.green.is_none() => {
+            BlueGreenStage::Completed
+                if self.stored.record.green.is_unlinked || self.green.is_none() =>
+            {
                 Some([ReadOnly, Open])
             }
-            Stage::Opening | Stage::Completed => Some([Closed, Open]),
-            Stage::Deleting => None,
+            BlueGreenStage::Opening | BlueGreenStage::Completed => Some([Closed, Open]),
+            BlueGreenStage::Deleting => None,
             _ => Some([Open, ReadOnly]),
         };
         for (side, access) in [&mut self.blue, &mut self.green]
@@ -83,7 +89,7 @@ impl Pair {
     /// Cancels a blue/green switchover that can still be rolled back, and records why. The green side goes on replicating.
     pub fn cancel(&mut self, why: impl Into<String>) {
         self.stored.record.canceled = Some(why.into());
-        self.enter(Stage::Following);
+        self.enter(BlueGreenStage::Following);
     }
 
     /// Why the blue and green databases cannot swap their names in a switchover; none if they can.
@@ -135,7 +141,7 @@ impl Pair {
         view: &View,
         owner: &ResourceOwner,
         mut txn: Txn,
-        next: &Pair,
+        next: &BlueGreenPair,
     ) -> Result<Txn, CatalogError> {
         for (before, after) in [(&self.blue, &next.blue), (&self.green, &next.green)] {
             if let Some((before, after)) = before.as_ref().zip(after.as_ref()) {
@@ -144,21 +150,21 @@ impl Pair {
         }
         if self.stage().is_switching() && !next.stage().is_switching() {
             // Remove the drain request, or proxies would hold their clients until it expires.
-            txn = txn.discard::<Drain>(&self.stored.record.blue.resource_id);
+            txn = txn.discard::<ProxyDrainRequest>(&self.stored.record.blue.resource_id);
         }
         let news = match (self.stage(), next.stage()) {
             (before, after) if before == after => None,
-            (Stage::Subscribing, Stage::Following) => {
+            (BlueGreenStage::Subscribing, BlueGreenStage::Following) => {
                 Some(String::from("The green side is available."))
             }
-            (_, Stage::Following) => next
+            (_, BlueGreenStage::Following) => next
                 .stored
                 .record
                 .canceled
                 .as_ref()
                 .map(|why| format!("Switchover canceled. {why}")),
-            (_, Stage::Comparing(_)) => Some(String::from("Switchover started.")),
-            (_, Stage::Invalid(why)) => Some(format!("It cannot go on. {why}")),
+            (_, BlueGreenStage::Comparing(_)) => Some(String::from("Switchover started.")),
+            (_, BlueGreenStage::Invalid(why)) => Some(format!("It cannot go on. {why}")),
             _ => None,
         };
         Ok(news
@@ -170,7 +176,7 @@ impl Pair {
     /// Adds an event about the blue/green deployment to the transaction, under the blue side's name, which applications use.
     pub(super) fn add_event(&self, owner: &ResourceOwner, txn: Txn, news: &str) -> Txn {
         let Some(blue) = &self.blue else { return txn };
-        let event = if matches!(blue, Side::Instance(_)) {
+        let event = if matches!(blue, BlueGreenSide::Instance(_)) {
             instance_event
         } else {
             cluster_event

@@ -1,17 +1,17 @@
 //! The changes that turn a read replica into the green side. The controllers of instances and clusters carry them out.
 
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 
-use super::{Pair, Side, Target};
-use crate::clusters::model::{ClusterStatus, ClusterUpgrade, MemberName, MemberOrder};
-use crate::model::{Instance, MajorUpgrade, Order, Status};
+use super::{BlueGreenPair, BlueGreenSide, GreenSettings};
+use crate::clusters::model::{ClusterStatus, ClusterUpgrade, MemberNameRecord, MemberOperation};
+use crate::model::{Instance, InstanceOperation, InstanceStatus, MajorUpgrade};
 
-impl Side {
+impl BlueGreenSide {
     /// Orders the end of this side's physical replication.
     pub fn promote(&mut self) {
         match self {
-            Side::Instance(it) => it.record.order = Some(Order::Promote),
-            Side::Cluster(it) => {
+            BlueGreenSide::Instance(it) => it.record.order = Some(InstanceOperation::Promote),
+            BlueGreenSide::Cluster(it) => {
                 it.record
                     .replicates
                     .iter_mut()
@@ -22,10 +22,10 @@ impl Side {
     }
 
     /// Gives this side the version, class and parameter groups of `target`, as pending changes.
-    pub fn upgrade(&mut self, target: Target) {
+    pub fn upgrade(&mut self, target: GreenSettings) {
         let version = Some(target.version.clone()).filter(|version| version != self.engine().1);
         match self {
-            Side::Instance(Stored { record, .. }) => {
+            BlueGreenSide::Instance(StoredRecord { record, .. }) => {
                 let pending = &mut record.pending;
                 // Always set a pending instance class, even an unchanged one. That restarts the engine, which applies its static
                 // parameters.
@@ -38,7 +38,7 @@ impl Side {
                     record.settings.parameter_group = target.instance_group;
                 }
             }
-            Side::Cluster(Stored { record, .. }) => {
+            BlueGreenSide::Cluster(StoredRecord { record, .. }) => {
                 let group = target
                     .cluster_group
                     .unwrap_or_else(|| record.settings.parameter_group.clone());
@@ -48,8 +48,8 @@ impl Side {
                     if !target.is_major {
                         (member.parameter_group, member.order, member.status) = (
                             target.instance_group.clone(),
-                            Some(MemberOrder::Reboot),
-                            Status::Modifying,
+                            Some(MemberOperation::Reboot),
+                            InstanceStatus::Modifying,
                         );
                     }
                 }
@@ -71,14 +71,14 @@ impl Side {
     }
 }
 
-impl Pair {
+impl BlueGreenPair {
     /// Gives a blue/green deployment's green side a standby, backups, replicas and readers like the blue side's. Returns a
     /// transaction with the additional records.
     pub(super) fn complete_green(&mut self) -> Txn {
         let deployment = &mut self.stored.record;
         let mut txn = Txn::new();
         match (&self.blue, &mut self.green) {
-            (Some(Side::Instance(blue)), Some(Side::Instance(green))) => {
+            (Some(BlueGreenSide::Instance(blue)), Some(BlueGreenSide::Instance(green))) => {
                 let settings = &mut green.record.settings;
                 (settings.multi_az, settings.backup_retention_days) = (
                     blue.record.settings.multi_az,
@@ -96,15 +96,15 @@ impl Pair {
                     );
                     txn = txn
                         .insert(&name, &replica)
-                        .require_absent::<MemberName>(&name);
+                        .require_absent::<MemberNameRecord>(&name);
                 }
             }
-            (_, Some(Side::Cluster(green))) => {
+            (_, Some(BlueGreenSide::Cluster(green))) => {
                 for (name, reader) in std::mem::take(&mut deployment.later_readers) {
                     txn = txn
                         .insert(
                             &name,
-                            &MemberName {
+                            &MemberNameRecord {
                                 cluster: green.record.resource_id.clone(),
                             },
                         )

@@ -3,20 +3,20 @@
 use std::collections::BTreeMap;
 use std::mem::swap;
 
-use quorate_control::{CatalogError, Endpoint, Stored, Txn, View};
+use quorate_control::{CatalogError, Endpoint, StoredRecord, Txn, View};
 
-use super::{Deployment, Side};
-use crate::clusters::model::{Cluster, MemberName};
-use crate::clusters::records::{endpoints, member_endpoint_id, write_endpoints};
+use super::{BlueGreenDeployment, BlueGreenSide};
+use crate::clusters::model::{Cluster, MemberNameRecord};
+use crate::clusters::transitions::{endpoints, member_endpoint_id, write_endpoints};
 use crate::model::{Instance, id_of_cluster};
 use crate::proxies::Proxy;
 
 /// Builds the transaction that gives the green side the blue side's names. Also returns the blue side's new name.
 pub(super) fn exchange(
     view: &View,
-    deployment: &Deployment,
-    blue: &Side,
-    green: &Side,
+    deployment: &BlueGreenDeployment,
+    blue: &BlueGreenSide,
+    green: &BlueGreenSide,
 ) -> Result<(Txn, String), CatalogError> {
     let names = [blue.parts(view)?, vec![blue.name().to_owned()]].concat();
     let is_free = |name: String| {
@@ -24,7 +24,7 @@ pub(super) fn exchange(
             view.revision_of::<Instance>(&name),
             view.revision_of::<Instance>(&id_of_cluster(&name)),
             view.revision_of::<Cluster>(&name),
-            view.revision_of::<MemberName>(&name),
+            view.revision_of::<MemberNameRecord>(&name),
         ]
         .iter()
         .all(Option::is_none)
@@ -36,8 +36,10 @@ pub(super) fn exchange(
     let txn = Proxy::retarget(view, Txn::new(), blue.resource_id(), green.resource_id())?;
     let old_name = format!("{}{old}", blue.name());
     let txn = match (blue, green) {
-        (Side::Cluster(blue), Side::Cluster(green)) => clusters(txn, deployment, blue, green, &old),
-        (Side::Instance(primary), Side::Instance(successor)) => {
+        (BlueGreenSide::Cluster(blue), BlueGreenSide::Cluster(green)) => {
+            clusters(txn, deployment, blue, green, &old)
+        }
+        (BlueGreenSide::Instance(primary), BlueGreenSide::Instance(successor)) => {
             let mut txn = instances(view, txn, primary.clone(), successor.clone(), &old)?;
             let mut left = Vec::new();
             let mut theirs = green.replicas(view)?;
@@ -66,8 +68,8 @@ pub(super) fn exchange(
 fn instances(
     view: &View,
     mut txn: Txn,
-    mut blue: Stored<Instance>,
-    mut green: Stored<Instance>,
+    mut blue: StoredRecord<Instance>,
+    mut green: StoredRecord<Instance>,
     old: &str,
 ) -> Result<Txn, CatalogError> {
     let from = &mut blue.record;
@@ -105,9 +107,9 @@ fn instances(
 
 fn clusters(
     mut txn: Txn,
-    deployment: &Deployment,
-    blue: &Stored<Cluster>,
-    green: &Stored<Cluster>,
+    deployment: &BlueGreenDeployment,
+    blue: &StoredRecord<Cluster>,
+    green: &StoredRecord<Cluster>,
     old: &str,
 ) -> Txn {
     let mut from = blue.record.clone();
@@ -139,16 +141,16 @@ fn clusters(
         from.rename_member(name, &old_name);
         to.rename_member(&green_name, name);
         txn = txn
-            .discard::<MemberName>(&green_name)
+            .discard::<MemberNameRecord>(&green_name)
             .put(
                 name,
-                &MemberName {
+                &MemberNameRecord {
                     cluster: to.resource_id.clone(),
                 },
             )
             .insert(
                 &old_name,
-                &MemberName {
+                &MemberNameRecord {
                     cluster: from.resource_id.clone(),
                 },
             );

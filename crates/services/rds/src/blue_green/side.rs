@@ -3,38 +3,41 @@
 use std::net::SocketAddr;
 
 use quorate_base::{Epoch, NodeId};
-use quorate_control::{CatalogError, Endpoint, Stored, Txn, View};
+use quorate_control::{CatalogError, Endpoint, StoredRecord, Txn, View};
 
 use crate::clusters::model::{Cluster, ClusterParameterGroup, ClusterStatus};
 use crate::clusters::parameters::{member_parameters, merge_groups};
-use crate::clusters::records::{self, member_endpoint_id};
-use crate::model::{Access, Desired, Follower, Instance, ParameterGroup, PasswordVerifier, Status};
-use crate::parameters::WantedParameters;
-use crate::proxies::Interruption;
+use crate::clusters::transitions::{self, member_endpoint_id};
+use crate::model::{
+    ClientAccess, CrossRegionFollower, DesiredState, Instance, InstanceStatus, ParameterGroup,
+    PasswordVerifier,
+};
+use crate::parameters::DesiredParameters;
+use crate::proxies::PlannedInterruption;
 
 /// The blue or the green database of a deployment.
 #[derive(Debug, Clone, PartialEq)]
 #[allow(clippy::large_enum_variant, reason = "both are large")]
-pub enum Side {
+pub enum BlueGreenSide {
     /// A DB instance.
-    Instance(Stored<Instance>),
+    Instance(StoredRecord<Instance>),
     /// An Aurora cluster.
-    Cluster(Stored<Cluster>),
+    Cluster(StoredRecord<Cluster>),
 }
 
 /// Evaluates the same expression on either an instance's or a cluster's record.
 macro_rules! either {
     ($side:expr, $stored:ident => $value:expr) => {
         match $side {
-            Side::Instance($stored) => $value,
-            Side::Cluster($stored) => $value,
+            BlueGreenSide::Instance($stored) => $value,
+            BlueGreenSide::Cluster($stored) => $value,
         }
     };
 }
 
 /// The writer of a blue/green deployment's side, while it serves.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Writer {
+pub struct BlueGreenWriter {
     /// The node that runs the writer.
     pub node: NodeId,
     /// The resource id under which the writer's node knows its server.
@@ -45,9 +48,12 @@ pub struct Writer {
     pub epoch: Epoch,
 }
 
-impl Side {
+impl BlueGreenSide {
     /// Finds a blue/green deployment's side, an instance or a cluster, by resource id; none once its deletion has begun.
-    pub(crate) fn find(view: &View, resource_id: &str) -> Result<Option<Side>, CatalogError> {
+    pub(crate) fn find(
+        view: &View,
+        resource_id: &str,
+    ) -> Result<Option<BlueGreenSide>, CatalogError> {
         let instance = view
             .lookup(resource_id, |it: &Instance| it.resource_id == resource_id)?
             .pop();
@@ -55,9 +61,9 @@ impl Side {
             .lookup(resource_id, |it: &Cluster| it.resource_id == resource_id)?
             .pop();
         Ok(instance
-            .map(Side::Instance)
-            .or(cluster.map(Side::Cluster))
-            .filter(|side| either!(side, it => it.record.desired != Desired::Deleted)))
+            .map(BlueGreenSide::Instance)
+            .or(cluster.map(BlueGreenSide::Cluster))
+            .filter(|side| either!(side, it => it.record.desired != DesiredState::Deleted)))
     }
 
     /// The identifier of the instance or cluster.
@@ -72,7 +78,7 @@ impl Side {
 
     /// The resource type in this database's ARN: `db` or `cluster`.
     pub fn kind(&self) -> &'static str {
-        if matches!(self, Side::Instance(_)) {
+        if matches!(self, BlueGreenSide::Instance(_)) {
             "db"
         } else {
             "cluster"
@@ -93,26 +99,26 @@ impl Side {
         either!(self, it => it.record.settings.master_verifier = verifier);
     }
 
-    pub(crate) fn set_access(&mut self, access: Access) {
+    pub(crate) fn set_access(&mut self, access: ClientAccess) {
         either!(self, it => it.record.access = access);
     }
 
     /// The side's writer, while it serves.
-    pub fn writer(&self) -> Option<Writer> {
+    pub fn writer(&self) -> Option<BlueGreenWriter> {
         match self {
-            Side::Instance(Stored { record, .. }) => {
+            BlueGreenSide::Instance(StoredRecord { record, .. }) => {
                 let topology = Some(&record.topology)
-                    .filter(|it| it.is_serving() && record.desired == Desired::Running)?;
-                Some(Writer {
+                    .filter(|it| it.is_serving() && record.desired == DesiredState::Running)?;
+                Some(BlueGreenWriter {
                     node: topology.primary.clone()?,
                     member: record.resource_id.clone(),
                     address: topology.primary_member()?.address?,
                     epoch: topology.epoch,
                 })
             }
-            Side::Cluster(Stored { record, .. }) => {
+            BlueGreenSide::Cluster(StoredRecord { record, .. }) => {
                 let member = record.writer_member().filter(|_| record.writer_runs())?;
-                Some(Writer {
+                Some(BlueGreenWriter {
                     node: member.node.clone()?,
                     member: member.resource_id.clone(),
                     address: member.address?,
@@ -125,26 +131,26 @@ impl Side {
     /// Whether this side still replicates physically from a source.
     pub fn is_replica(&self) -> bool {
         match self {
-            Side::Instance(it) => it.record.source.is_some(),
-            Side::Cluster(it) => it.record.replicates.is_some(),
+            BlueGreenSide::Instance(it) => it.record.source.is_some(),
+            BlueGreenSide::Cluster(it) => it.record.replicates.is_some(),
         }
     }
 
     /// Whether this side is an instance that has or wants a standby.
     pub fn has_standby(&self) -> bool {
-        matches!(self, Side::Instance(it) if it.record.settings.multi_az || it.record.topology.standby().is_some())
+        matches!(self, BlueGreenSide::Instance(it) if it.record.settings.multi_az || it.record.topology.standby().is_some())
     }
 
     /// Whether this blue or green database is available, with no change due or in progress.
     pub fn is_settled(&self) -> bool {
         match self {
-            Side::Instance(Stored { record, .. }) => {
-                record.status == Status::Available
+            BlueGreenSide::Instance(StoredRecord { record, .. }) => {
+                record.status == InstanceStatus::Available
                     && record.order.is_none()
                     && record.upgrade.is_none()
                     && (record.pending.is_empty() || !record.pending.apply_now)
             }
-            Side::Cluster(Stored { record, .. }) => {
+            BlueGreenSide::Cluster(StoredRecord { record, .. }) => {
                 matches!(
                     record.status,
                     ClusterStatus::Available | ClusterStatus::BackingUp
@@ -153,17 +159,22 @@ impl Side {
                     && record
                         .members
                         .values()
-                        .all(|it| it.status == Status::Available && it.order.is_none())
+                        .all(|it| it.status == InstanceStatus::Available && it.order.is_none())
             }
         }
     }
 
     /// Whether this blue or green database cannot start.
     pub(crate) fn has_failed(&self) -> bool {
-        let is_failure = |status| matches!(status, Status::Failed | Status::IncompatibleParameters);
+        let is_failure = |status| {
+            matches!(
+                status,
+                InstanceStatus::Failed | InstanceStatus::IncompatibleParameters
+            )
+        };
         match self {
-            Side::Instance(it) => is_failure(it.record.status),
-            Side::Cluster(it) => {
+            BlueGreenSide::Instance(it) => is_failure(it.record.status),
+            BlueGreenSide::Cluster(it) => {
                 it.record.status == ClusterStatus::IncompatibleRestore
                     || it.record.members.values().any(|it| is_failure(it.status))
             }
@@ -174,22 +185,22 @@ impl Side {
     /// statistics.
     pub fn is_complete(&self, view: &View) -> Result<bool, CatalogError> {
         let is_ready = match self {
-            Side::Instance(Stored { record, .. }) => {
+            BlueGreenSide::Instance(StoredRecord { record, .. }) => {
                 !record.was_upgraded && (record.topology.in_sync || !record.settings.multi_az)
             }
-            Side::Cluster(it) => !it.record.upgrades.unfinished,
+            BlueGreenSide::Cluster(it) => !it.record.upgrades.unfinished,
         };
         Ok(is_ready
             && self.is_settled()
             && self
                 .replicas(view)?
                 .iter()
-                .all(|it| it.record.status == Status::Available))
+                .all(|it| it.record.status == InstanceStatus::Available))
     }
 
     /// An instance's read replicas in this region.
-    pub fn replicas(&self, view: &View) -> Result<Vec<Stored<Instance>>, CatalogError> {
-        let Side::Instance(source) = self else {
+    pub fn replicas(&self, view: &View) -> Result<Vec<StoredRecord<Instance>>, CatalogError> {
+        let BlueGreenSide::Instance(source) = self else {
             return Ok(Vec::new());
         };
         view.lookup(&source.id, |it: &Instance| {
@@ -200,8 +211,10 @@ impl Side {
     /// The identifiers of this blue or green database's read replicas, or of its DB instances if it is a cluster.
     pub fn parts(&self, view: &View) -> Result<Vec<String>, CatalogError> {
         Ok(match self {
-            Side::Instance(_) => self.replicas(view)?.into_iter().map(|it| it.id).collect(),
-            Side::Cluster(it) => it.record.members.keys().cloned().collect(),
+            BlueGreenSide::Instance(_) => {
+                self.replicas(view)?.into_iter().map(|it| it.id).collect()
+            }
+            BlueGreenSide::Cluster(it) => it.record.members.keys().cloned().collect(),
         })
     }
 
@@ -212,8 +225,10 @@ impl Side {
             id == self.resource_id() || replicas.iter().any(|it| it.record.resource_id == id)
         };
         Ok(
-            matches!(self, Side::Cluster(it) if it.record.global.is_some())
-                || view.find(|it: &Follower| is_own(&it.source))?.is_some()
+            matches!(self, BlueGreenSide::Cluster(it) if it.record.global.is_some())
+                || view
+                    .find(|it: &CrossRegionFollower| is_own(&it.source))?
+                    .is_some()
                 || view
                     .find(|it: &Cluster| it.followed().is_some_and(is_own))?
                     .is_some()
@@ -236,12 +251,14 @@ impl Side {
         let mut is_in_force = self.writer().is_some()
             && either!(self, it => it.record.credentials_applied == Some(self.master().1.fingerprint()));
         match self {
-            Side::Instance(Stored { record, .. }) => {
-                is_in_force &=
-                    WantedParameters::of(record, group(&record.settings.parameter_group)?.as_ref())
-                        .is_ok_and(|it| it.digest() == record.parameters_applied.digest);
+            BlueGreenSide::Instance(StoredRecord { record, .. }) => {
+                is_in_force &= DesiredParameters::of(
+                    record,
+                    group(&record.settings.parameter_group)?.as_ref(),
+                )
+                .is_ok_and(|it| it.digest() == record.parameters_applied.digest);
             }
-            Side::Cluster(Stored { record, .. }) => {
+            BlueGreenSide::Cluster(StoredRecord { record, .. }) => {
                 let shared = view
                     .read::<ClusterParameterGroup>(&record.settings.parameter_group)?
                     .map(|it| it.record);
@@ -257,21 +274,31 @@ impl Side {
     }
 
     /// The interruption that a switchover causes for this side's proxies.
-    pub fn interruption(&self) -> Interruption {
+    pub fn interruption(&self) -> PlannedInterruption {
         match self {
-            Side::Instance(it) => Interruption::failover(&it.record),
-            Side::Cluster(it) => Interruption::of_members(&it.record, it.record.members.values()),
+            BlueGreenSide::Instance(it) => PlannedInterruption::failover(&it.record),
+            BlueGreenSide::Cluster(it) => {
+                PlannedInterruption::of_members(&it.record, it.record.members.values())
+            }
         }
     }
 
     /// Adds to `txn` the replacement of this blue or green database's record by `changed`, and updates its endpoints to match.
-    pub(super) fn write(&self, view: &View, txn: Txn, changed: &Side) -> Result<Txn, CatalogError> {
+    pub(super) fn write(
+        &self,
+        view: &View,
+        txn: Txn,
+        changed: &BlueGreenSide,
+    ) -> Result<Txn, CatalogError> {
         Ok(match (self, changed) {
             _ if self == changed => either!(self, it => txn.require(it)),
-            (Side::Cluster(before), Side::Cluster(after)) => {
-                records::change_in(txn, before, &after.record)
+            (BlueGreenSide::Cluster(before), BlueGreenSide::Cluster(after)) => {
+                transitions::change_in(txn, before, &after.record)
             }
-            (Side::Instance(before), Side::Instance(Stored { record, .. })) => {
+            (
+                BlueGreenSide::Instance(before),
+                BlueGreenSide::Instance(StoredRecord { record, .. }),
+            ) => {
                 let endpoint = view.read::<Endpoint>(&member_endpoint_id(&before.id))?;
                 endpoint
                     .into_iter()

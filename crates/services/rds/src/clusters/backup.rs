@@ -3,12 +3,14 @@
 
 use std::collections::BTreeSet;
 
-use quorate_backup::{Base, Restorable, restorable, stand_idle};
+use quorate_backup::{BaseBackup, RestorableRange, record_idle_until, restorable};
 use quorate_base::{NodeId, UnixMillis};
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_volume::protocol::Lsn;
 
-use crate::clusters::model::{Attempt, Cluster, ClusterBackup, ClusterSnapshot, LogChain};
+use crate::clusters::model::{
+    Cluster, ClusterBackup, ClusterSnapshot, LogChain, VolumeCopyAttempt,
+};
 use crate::model::SnapshotStatus;
 
 /// The backoff after a failed log archiving attempt, multiplied by the attempt's number up to three. The cap is needed because
@@ -34,7 +36,7 @@ pub enum ArchiverDecision {
 /// Decides which node archives an Aurora cluster's redo log. `nodes` are the candidates, the best first.
 #[must_use]
 pub fn decide_archiver(
-    attempt: Option<&Attempt>,
+    attempt: Option<&VolumeCopyAttempt>,
     is_wanted: bool,
     nodes: &[NodeId],
     alive: &BTreeSet<NodeId>,
@@ -70,11 +72,11 @@ pub fn decide_archiver(
 pub fn bases_of<'a>(
     snapshots: impl Iterator<Item = (&'a str, &'a ClusterSnapshot)>,
     resource_id: &str,
-) -> Vec<Base<Lsn>> {
+) -> Vec<BaseBackup<Lsn>> {
     let base = |(id, snapshot): (&str, &ClusterSnapshot)| {
         let is_own = snapshot.automated && snapshot.cluster_resource_id == resource_id;
         let image = snapshot.image.as_ref()?;
-        (is_own && snapshot.status == SnapshotStatus::Available).then_some(Base {
+        (is_own && snapshot.status == SnapshotStatus::Available).then_some(BaseBackup {
             id: id.to_owned(),
             place: image.lsn?,
             at: image.complete_at?,
@@ -97,7 +99,7 @@ pub fn is_archived_asleep(cluster: &Cluster, log: &ClusterBackup) -> bool {
 pub fn chains_at(cluster: &Cluster, log: &ClusterBackup, now: UnixMillis) -> Vec<LogChain> {
     let mut chains = log.chains.clone();
     if is_archived_asleep(cluster, log) {
-        assert!(stand_idle(&mut chains, now), "its chain is open");
+        assert!(record_idle_until(&mut chains, now), "its chain is open");
     }
     chains
 }
@@ -108,9 +110,9 @@ pub fn chains_at(cluster: &Cluster, log: &ClusterBackup, now: UnixMillis) -> Vec
 pub fn restorable_to(
     cluster: &Cluster,
     log: Option<&ClusterBackup>,
-    snapshots: &[Stored<ClusterSnapshot>],
+    snapshots: &[StoredRecord<ClusterSnapshot>],
     now: UnixMillis,
-) -> Vec<Restorable> {
+) -> Vec<RestorableRange> {
     let snapshots = snapshots.iter().map(|s| (s.id.as_str(), &s.record));
     let chains = log
         .map(|log| chains_at(cluster, log, now))

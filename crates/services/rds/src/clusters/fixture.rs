@@ -7,10 +7,12 @@ use quorate_base::{Epoch, NodeId, UnixMillis};
 
 use crate::clusters::model::{
     Cluster, ClusterEndpoints, ClusterMember, ClusterSettings, ClusterStatus, ClusterUpgrades,
-    MemberDesired, PendingClusterChanges, PendingMemberChanges,
+    MemberDesiredState, PendingClusterChanges, PendingMemberChanges,
 };
-use crate::model::Access;
-use crate::model::{Desired, MemberState, ParametersApplied, PasswordVerifier, Recorded, Status};
+use crate::model::ClientAccess;
+use crate::model::{
+    DesiredState, InstanceStatus, MemberState, ParameterApplyState, PasswordVerifier, StoredOptions,
+};
 
 /// The creation time of all fixtures.
 pub const NOW: UnixMillis = UnixMillis(1_700_000_000_000);
@@ -46,9 +48,9 @@ pub fn member(number: u16, node: NodeId) -> ClusterMember {
         publicly_accessible: false,
         copy_tags_to_snapshot: false,
         pending: PendingMemberChanges::default(),
-        desired: MemberDesired::Running,
+        desired: MemberDesiredState::Running,
         order: None,
-        status: Status::Available,
+        status: InstanceStatus::Available,
         node: Some(node),
         state: MemberState::Running,
         address: Some(address(number)),
@@ -57,10 +59,10 @@ pub fn member(number: u16, node: NodeId) -> ClusterMember {
         since: NOW,
         endpoint: (10_000 + number).into(),
         tags: Vec::new(),
-        parameters_applied: ParametersApplied::default(),
+        parameters_applied: ParameterApplyState::default(),
         pause: None,
         draining: None,
-        recorded: Recorded::default(),
+        recorded: StoredOptions::default(),
     }
 }
 
@@ -101,11 +103,11 @@ pub fn cluster(members: u16) -> Cluster {
             iam_authentication: false,
             security_groups: Vec::new(),
             master_secret: None,
-            recorded: Recorded::default(),
+            recorded: StoredOptions::default(),
         },
         pending: PendingClusterChanges::default(),
         order: None,
-        desired: Desired::Running,
+        desired: DesiredState::Running,
         status: ClusterStatus::Available,
         status_detail: None,
         endpoints: ClusterEndpoints {
@@ -130,7 +132,7 @@ pub fn cluster(members: u16) -> Cluster {
         unrepeatable_at: None,
         instance_snapshot: None,
         key_lock: None,
-        access: Access::Open,
+        access: ClientAccess::Open,
         global: None,
         first_resource_id: None,
         members,

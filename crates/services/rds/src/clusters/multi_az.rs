@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use quorate_base::{Epoch, NodeId};
-use quorate_control::{CatalogError, Endpoint, EndpointAddress, Stored, Txn, View};
+use quorate_control::{CatalogError, Endpoint, EndpointAddress, StoredRecord, Txn, View};
 
-use crate::clusters::records::{
+use crate::clusters::transitions::{
     member_endpoint_id, protocol_of, reader_endpoint_id, write_endpoints,
 };
-use crate::model::{Instance, MemberState, Role, cluster_named};
+use crate::model::{Instance, MemberState, TopologyRole, cluster_named};
 
 /// The reader and instance endpoints of a Multi-AZ DB cluster, by id; empty for a plain instance.
 #[must_use]
@@ -50,7 +50,7 @@ pub fn endpoints(id: &str, instance: &Instance) -> BTreeMap<String, Endpoint> {
     for (zone, its) in &form.instances {
         let node = topology.members.keys().find(|node| node.zone() == *zone);
         let role = node.and_then(|node| topology.role_of(node));
-        let own = if role == Some(Role::Primary) {
+        let own = if role == Some(TopologyRole::Primary) {
             writing(its.endpoint, writer.clone())
         } else {
             let target = node.and_then(|node| reader_target(instance, node));
@@ -95,7 +95,7 @@ pub fn primary_behind(
     view: &View,
     endpoint: &str,
     target: SocketAddr,
-) -> Result<Option<Stored<Instance>>, CatalogError> {
+) -> Result<Option<StoredRecord<Instance>>, CatalogError> {
     let mut instances = view.list::<Instance>()?.into_iter();
     Ok(instances.find(|stored| {
         if member_endpoint_id(&stored.id) == endpoint {

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::clusters::model::{Capacity, Cluster, ClusterMember, ClusterParameterGroup, Scaling};
-use crate::effective::{EffectiveError, effective_for, force_ssl_over};
+use crate::clusters::model::{
+    Cluster, ClusterMember, ClusterParameterGroup, ServerlessCapacity, ServerlessScaling,
+};
+use crate::effective_parameters::{EffectiveParametersError, effective_for, force_ssl_over};
 use crate::model::ParameterGroup;
-use crate::offerings::{FORCE_SSL, Program, find_aurora_default, find_default};
-use crate::parameters::WantedParameters;
+use crate::offerings::{EngineProgram, FORCE_SSL, find_aurora_default, find_default};
+use crate::parameters::DesiredParameters;
 
 /// The parameters for the engine of an Aurora DB instance, except those that depend on its role as writer or reader.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,7 +19,7 @@ pub struct MemberParameters {
     pub force_ssl: bool,
     /// Whether users may log in with IAM tokens.
     pub token_logins: bool,
-    /// The parameters' digest, which `ParametersApplied::digest` holds.
+    /// The parameters' digest, which `ParameterApplyState::digest` holds.
     pub digest: String,
 }
 
@@ -41,14 +43,14 @@ pub fn merge_groups(
 /// capacity; with PostgreSQL, the kernel's page cache does.
 fn size_for_serverless(
     settings: &mut BTreeMap<String, String>,
-    program: Program,
-    scaling: Scaling,
+    program: EngineProgram,
+    scaling: ServerlessScaling,
 ) {
     const SMALL_CONNECTIONS_MAX: u64 = 2_000;
     let (name, unit_bytes) = program.traits().cache_size;
     settings.insert(
         name.to_owned(),
-        (Capacity::STEP.cache_bytes() / unit_bytes).to_string(),
+        (ServerlessCapacity::STEP.cache_bytes() / unit_bytes).to_string(),
     );
     if let Some(name) = program.traits().cache_size_max {
         settings.insert(name.to_owned(), scaling.max.cache_bytes().to_string());
@@ -57,7 +59,7 @@ fn size_for_serverless(
     // would not fit into it.
     if let Some(count) = settings
         .get_mut("max_connections")
-        .filter(|_| scaling.min <= Capacity::STEP)
+        .filter(|_| scaling.min <= ServerlessCapacity::STEP)
         && count
             .parse()
             .is_ok_and(|count: u64| count > SMALL_CONNECTIONS_MAX)
@@ -69,21 +71,21 @@ fn size_for_serverless(
 /// The parameters that a member's class and its merged groups ask for.
 ///
 /// # Errors
-/// As [`crate::effective::effective_parameters`].
+/// As [`crate::effective_parameters::effective_parameters`].
 pub fn member_parameters(
     cluster: &Cluster,
     member: &ClusterMember,
     merged: &ParameterGroup,
-) -> Result<MemberParameters, EffectiveError> {
+) -> Result<MemberParameters, EffectiveParametersError> {
     let version = &cluster.settings.engine_version;
     let class = cluster
         .class_of(member)
-        .ok_or_else(|| EffectiveError::UnknownClass(member.class.clone()))?;
+        .ok_or_else(|| EffectiveParametersError::UnknownClass(member.class.clone()))?;
     let tls_default = match cluster.settings.has_aurora_tls_default {
         true => find_aurora_default(version, FORCE_SSL),
         false => find_default(version, FORCE_SSL),
     };
-    let mut wanted = WantedParameters {
+    let mut wanted = DesiredParameters {
         settings: effective_for(version, &class, Some(merged))?,
         force_ssl: force_ssl_over(tls_default, Some(merged)),
         token_logins: cluster.settings.iam_authentication,
@@ -92,7 +94,7 @@ pub fn member_parameters(
     wanted
         .settings
         .retain(|name, _| !quorate_postgres::holds_replay_back(name));
-    let later = Program::of_version(version)
+    let later = EngineProgram::of_version(version)
         .traits()
         .later_defaults_of_clusters;
     for (name, value) in later.iter().filter(|_| cluster.settings.has_later_defaults) {
@@ -102,11 +104,15 @@ pub fn member_parameters(
             .or_insert_with(|| (*value).to_owned());
     }
     if let Some(scaling) = cluster.scaling_of(member) {
-        size_for_serverless(&mut wanted.settings, Program::of_version(version), scaling);
+        size_for_serverless(
+            &mut wanted.settings,
+            EngineProgram::of_version(version),
+            scaling,
+        );
     }
     cluster
         .access
-        .restrict(Program::of_version(version), &mut wanted.settings);
+        .restrict(EngineProgram::of_version(version), &mut wanted.settings);
     let digest = wanted.digest();
     Ok(MemberParameters {
         settings: wanted.settings,

@@ -1,19 +1,22 @@
 //! Automated backups of instances. Snapshots are requested daily. They are removed with their log when they expire or their
 //! instance is deleted.
 
-use quorate_backup::{Expired, decide_expiry};
-use quorate_control::{Plan, Stored, Txn};
+use quorate_backup::{ExpiredBackups, decide_expiry};
+use quorate_control::{PlannedChange, StoredRecord, Txn};
 
-use crate::controller::world::World;
+use crate::controller::inputs::ControllerInputs;
 use crate::decide::backup::{BackupStep, automated_of, bases_of, decide_backup};
 use crate::events::instance_snapshot_event;
 use crate::model::{
-    Contact, EventCategory, Instance, InstanceBackup, LogOffset, Purpose, Restore, Snapshot,
-    SnapshotStatus, cluster_named, id_of_cluster, resource_id,
+    CrossRegionPurpose, EventCategory, Instance, InstanceBackup, InstanceRestore, LogOffset,
+    Snapshot, SnapshotStatus, SourceRegionContact, cluster_named, id_of_cluster, resource_id,
 };
 
 /// Plans the next step for an instance's automated backups.
-pub(super) fn plan_backup(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+pub(super) fn plan_backup(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let instance = &stored.record;
     let own = automated(world, &instance.resource_id);
     let backup = world.backups.get(&instance.resource_id);
@@ -26,12 +29,15 @@ pub(super) fn plan_backup(world: &World, stored: &Stored<Instance>) -> Option<Pl
     }
 }
 
-pub(super) fn automated<'w>(world: &'w World, resource_id: &str) -> Vec<(&'w str, &'w Snapshot)> {
+pub(super) fn automated<'w>(
+    world: &'w ControllerInputs,
+    resource_id: &str,
+) -> Vec<(&'w str, &'w Snapshot)> {
     automated_of(world.snapshots.indexed(resource_id), resource_id)
 }
 
 /// The restores in progress, including trial restores.
-fn restores(world: &World) -> impl Iterator<Item = &Restore> {
+fn restores(world: &ControllerInputs) -> impl Iterator<Item = &InstanceRestore> {
     let instances = world.instances.iter();
     let trials = world
         .backups
@@ -43,16 +49,16 @@ fn restores(world: &World) -> impl Iterator<Item = &Restore> {
 }
 
 /// Whether a restore is reading an instance's automated backups, which must not be deleted meanwhile.
-fn is_restored_from(world: &World, resource_id: &str) -> bool {
+fn is_restored_from(world: &ControllerInputs, resource_id: &str) -> bool {
     let mut logs = restores(world).filter_map(|restore| restore.log.as_ref());
     logs.any(|log| log.of == resource_id)
 }
 
 fn plan_expiry(
-    world: &World,
-    backup: &Stored<InstanceBackup>,
-    expired: Expired<LogOffset>,
-) -> Option<Plan> {
+    world: &ControllerInputs,
+    backup: &StoredRecord<InstanceBackup>,
+    expired: ExpiredBackups<LogOffset>,
+) -> Option<PlannedChange> {
     if is_restored_from(world, &backup.id) {
         return None;
     }
@@ -67,7 +73,7 @@ fn plan_expiry(
     let txn = bases.fold(Txn::new().replace(backup, &record), |txn, base| {
         txn.replace(base, &deleting(&base.record))
     });
-    Some(Plan { txn, what })
+    Some(PlannedChange { txn, what })
 }
 
 fn deleting(snapshot: &Snapshot) -> Snapshot {
@@ -78,7 +84,7 @@ fn deleting(snapshot: &Snapshot) -> Snapshot {
 }
 
 /// Plans the removal of deleted instances' archived logs: at once, or when their retention ends.
-pub(super) fn plan_logs(world: &World) -> Vec<Plan> {
+pub(super) fn plan_logs(world: &ControllerInputs) -> Vec<PlannedChange> {
     let gone = world
         .backups
         .iter()
@@ -86,12 +92,16 @@ pub(super) fn plan_logs(world: &World) -> Vec<Plan> {
     gone.filter_map(|backup| plan_log(world, backup)).collect()
 }
 
-fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
-    let replication = world
-        .following
-        .iter()
-        .find(|following| following.id == backup.id && following.record.contact != Contact::Ended);
-    if let Some(Purpose::Backups(days)) = replication.map(|following| following.record.purpose) {
+fn plan_log(
+    world: &ControllerInputs,
+    backup: &StoredRecord<InstanceBackup>,
+) -> Option<PlannedChange> {
+    let replication = world.following.iter().find(|following| {
+        following.id == backup.id && following.record.contact != SourceRegionContact::Ended
+    });
+    if let Some(CrossRegionPurpose::Backups(days)) =
+        replication.map(|following| following.record.purpose)
+    {
         // These backups are replicated from another region, which may be lost. So count their retention back from their latest
         // restorable time, and not from the current time.
         let chains = &backup.record.chains;
@@ -113,7 +123,7 @@ fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
         .filter(|_| !record.chains.is_empty())
     {
         if record != backup.record {
-            return Some(Plan {
+            return Some(PlannedChange {
                 txn: Txn::new().replace(backup, &record),
                 what: format!("{}: its automated backups are retained", backup.id),
             });
@@ -132,12 +142,12 @@ fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
         .flat_map(|chain| chain.runs);
     record.going.extend(runs.map(|run| run.folder));
     if record != backup.record {
-        return Some(Plan {
+        return Some(PlannedChange {
             txn: Txn::new().replace(backup, &record),
             what: format!("{}: removing its archived log", backup.id),
         });
     }
-    record.going.is_empty().then(|| Plan {
+    record.going.is_empty().then(|| PlannedChange {
         txn: Txn::new().remove(backup),
         what: format!("{}: its archived log was removed", backup.id),
     })
@@ -146,7 +156,7 @@ fn plan_log(world: &World, backup: &Stored<InstanceBackup>) -> Option<Plan> {
 /// Plans the cleanup of snapshots whose instance is deleted. Automated ones are removed, as are initial snapshots of deleted
 /// replicas. A pending snapshot fails, also if its instance does not start: a deletion or a stop may wait for it.
 #[must_use]
-pub fn plan_orphans(world: &World) -> Vec<Plan> {
+pub fn plan_orphans(world: &ControllerInputs) -> Vec<PlannedChange> {
     let is_there = |id: &String| {
         let mut instances = world.instances.iter().map(|stored| &stored.record);
         world.has_instance(id)
@@ -155,7 +165,7 @@ pub fn plan_orphans(world: &World) -> Vec<Plan> {
                 nodes.any(|n| instance.copy_name(n).as_ref() == Some(id))
             })
     };
-    let plan = |snapshot: &Stored<Snapshot>| {
+    let plan = |snapshot: &StoredRecord<Snapshot>| {
         let record = &snapshot.record;
         let backup = world.backups.get(&record.instance_resource_id);
         let is_retained = record.automated && backup.is_some_and(|b| b.record.retained.is_some());
@@ -189,35 +199,45 @@ pub fn plan_orphans(world: &World) -> Vec<Plan> {
     world.snapshots.iter().filter_map(plan).collect()
 }
 
-fn plan_failure(world: &World, snapshot: &Stored<Snapshot>, why: &str) -> Plan {
+fn plan_failure(
+    world: &ControllerInputs,
+    snapshot: &StoredRecord<Snapshot>,
+    why: &str,
+) -> PlannedChange {
     let record = Snapshot {
         status: SnapshotStatus::Failed,
         ..snapshot.record.clone()
     };
-    let message = &format!("{} snapshot failed: its DB instance {why}", record.word());
+    let message = &format!(
+        "{} snapshot failed: its DB instance {why}",
+        record.event_prefix()
+    );
     let owner = &world.config.owner;
     let category = EventCategory::Failure;
     let (id, event) = instance_snapshot_event(world.now, owner, &snapshot.id, message, category);
-    Plan {
+    PlannedChange {
         txn: Txn::new().replace(snapshot, &record).put(&id, &event),
         what: format!("snapshot {} has failed", snapshot.id),
     }
 }
 
 /// Plans a snapshot's deletion, unless a restore or a copy reads it.
-fn plan_end(world: &World, snapshot: &Stored<Snapshot>) -> Option<Plan> {
+fn plan_end(world: &ControllerInputs, snapshot: &StoredRecord<Snapshot>) -> Option<PlannedChange> {
     let is_read = restores(world).any(|restore| restore.snapshot == snapshot.id)
         || world
             .clusters
             .iter()
             .any(|it| it.record.instance_snapshot.as_ref() == Some(&snapshot.id));
-    (!is_read).then(|| Plan {
+    (!is_read).then(|| PlannedChange {
         txn: Txn::new().replace(snapshot, &deleting(&snapshot.record)),
         what: format!("removing snapshot {}", snapshot.id),
     })
 }
 
-fn plan_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+fn plan_snapshot(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     // Name the snapshot as AWS does, as in `rds:books-2026-11-24-03-15`.
     let name = |time: &str| match cluster_named(&stored.id) {
         Some(cluster) => id_of_cluster(&format!("rds:{cluster}-{time}")),
@@ -228,7 +248,7 @@ fn plan_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let with_second = |minute: &str| name(&format!("{minute}-{:02}", world.now.0 / 1_000 % 60));
     let ordered = ordered_snapshot(world, stored, name);
     let (id, txn) = ordered.or_else(|| ordered_snapshot(world, stored, with_second))?;
-    Some(Plan {
+    Some(PlannedChange {
         txn: txn.require(stored),
         what: format!("{}: snapshot {id} is requested", stored.id),
     })
@@ -236,8 +256,8 @@ fn plan_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
 
 /// A new automated snapshot, and the catalog write that requests it. None if the name is taken.
 pub(super) fn ordered_snapshot(
-    world: &World,
-    stored: &Stored<Instance>,
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
     name: impl FnOnce(&str) -> String,
 ) -> Option<(String, Txn)> {
     let minute: String = world.now.to_iso8601().chars().take(16).collect();
@@ -273,7 +293,7 @@ mod tests {
     use super::*;
     use crate::test_region::TestRegion;
 
-    async fn carry_out(region: &TestRegion, plans: Vec<Plan>) {
+    async fn carry_out(region: &TestRegion, plans: Vec<PlannedChange>) {
         for plan in plans {
             region.catalog.commit(plan.txn).await.unwrap();
         }

@@ -1,6 +1,6 @@
 //! The configuration of the RDS controller.
 
-use crate::decide::storage::GrowthRules;
+use crate::decide::storage::StorageAutoscalingRules;
 use crate::events::ResourceOwner;
 
 /// The RDS controller's configuration.
@@ -15,5 +15,5 @@ pub struct ControllerConfig {
     /// The bytes that count as a gibibyte of `AllocatedStorage`.
     pub storage_gib_bytes: u64,
     /// The timing rules of storage autoscaling.
-    pub storage_growth: GrowthRules,
+    pub storage_growth: StorageAutoscalingRules,
 }

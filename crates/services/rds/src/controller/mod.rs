@@ -3,29 +3,31 @@
 //! Owns placement, failover, statuses and the removal of deleted instances. Must not touch an engine. Each write is conditional on
 //! the record that it was decided on, so a deposed controller does no harm.
 
-mod archive;
+mod archive_notices;
 mod backup;
 mod config;
-mod departure;
-mod key_lock;
+mod decommission;
+mod endpoint_takeover;
+mod inputs;
+mod kms_key_lock;
+mod lost_commits;
+mod minor_upgrade;
 mod modify;
-mod patch;
 mod plan;
-mod rollback;
-mod run;
-mod second;
+mod reconcile;
+mod second_standby;
+mod snapshot_cleanup;
 mod storage;
-mod succession;
-mod trial;
+mod trial_restore;
 mod upgrade;
-mod upkeep;
-mod world;
 
 pub use backup::plan_orphans;
 pub use config::ControllerConfig;
-pub use key_lock::KeyLockController;
+pub use inputs::ControllerInputs;
+pub use kms_key_lock::KmsKeyLockController;
 pub use modify::plan_modification;
 pub use plan::plan_instance;
-pub use run::RdsController;
-pub use upkeep::{ArchivedLog, UpkeepError, remove_old_log, run_snapshot_upkeep};
-pub use world::World;
+pub use reconcile::RdsController;
+pub use snapshot_cleanup::{
+    ArchivedLog, SnapshotCleanupError, remove_old_log, run_snapshot_upkeep,
+};

@@ -1,32 +1,36 @@
 //! Applies an instance's pending modifications to its settings when they are due.
 
 use quorate_base::is_within_window;
-use quorate_control::{Endpoint, Plan, Stored, Txn};
-use quorate_wire::members::Holder;
+use quorate_control::{Endpoint, PlannedChange, StoredRecord, Txn};
+use quorate_wire::parameters::ParameterRecord;
 
-use crate::clusters::model::MemberName;
+use crate::clusters::model::MemberNameRecord;
 use crate::clusters::multi_az::change_endpoints;
-use crate::clusters::records::member_endpoint_id;
-use crate::controller::patch::{awaits_replica, plan_replica_patch};
+use crate::clusters::transitions::member_endpoint_id;
+use crate::controller::inputs::ControllerInputs;
+use crate::controller::minor_upgrade::{awaits_replica, plan_replica_patch};
 use crate::controller::plan::{change, closed_endpoint};
 use crate::controller::upgrade::{begun_upgrade, plan_refusal, plan_replica_upgrade, plan_upgrade};
-use crate::controller::world::World;
-use crate::decide::renewal::decide_renewal;
+use crate::decide::rolling_restart::decide_renewal;
 use crate::model::{
-    Desired, EventCategory, FormerName, Instance, Order, PendingChanges, Settings, Status,
+    DesiredState, EventCategory, Instance, InstanceOperation, InstanceSettings, InstanceStatus,
+    NameBeforeRename, PendingChanges,
 };
 
 /// Plans a modification's next step: applying the pending changes, or ordering the restart that they need.
 #[must_use]
-pub fn plan_modification(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+pub fn plan_modification(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let instance = &stored.record;
-    if instance.desired != Desired::Running {
+    if instance.desired != DesiredState::Running {
         return None;
     }
     // These statuses end only when no parameter waits for a reboot.
     let in_hand = matches!(
         instance.status,
-        Status::Modifying | Status::Upgrading | Status::Renaming
+        InstanceStatus::Modifying | InstanceStatus::Upgrading | InstanceStatus::Renaming
     );
     if let Some(plan) = plan_replica_upgrade(world, stored) {
         return Some(plan);
@@ -38,7 +42,7 @@ pub fn plan_modification(world: &World, stored: &Stored<Instance>) -> Option<Pla
     let is_settled = instance.order.is_none() && instance.topology.is_serving();
     if in_hand && is_settled && instance.parameters_applied.pending_reboot {
         let mut record = instance.clone();
-        record.order = Some(Order::Reboot);
+        record.order = Some(InstanceOperation::Reboot);
         return Some(change(
             world,
             stored,
@@ -50,7 +54,10 @@ pub fn plan_modification(world: &World, stored: &Stored<Instance>) -> Option<Pla
     // A modification may fix an instance that is full or does not start.
     let able = matches!(
         instance.status,
-        Status::Available | Status::StorageFull | Status::IncompatibleParameters | Status::Failed
+        InstanceStatus::Available
+            | InstanceStatus::StorageFull
+            | InstanceStatus::IncompatibleParameters
+            | InstanceStatus::Failed
     );
     let calls_off = instance.pending.multi_az == Some(false) && instance.awaits_standby();
     if instance.pending.is_empty() || !(able || calls_off) {
@@ -88,7 +95,7 @@ pub fn plan_modification(world: &World, stored: &Stored<Instance>) -> Option<Pla
     Some(plan_refusal(world, stored).unwrap_or_else(|| take(world, stored, std::mem::take)))
 }
 
-fn take_password(world: &World, stored: &Stored<Instance>) -> Plan {
+fn take_password(world: &ControllerInputs, stored: &StoredRecord<Instance>) -> PlannedChange {
     let mut record = stored.record.clone();
     if let Some(verifier) = record.pending.master_verifier.take() {
         verifier.mark_unapplied(&mut record.credentials_applied);
@@ -97,7 +104,7 @@ fn take_password(world: &World, stored: &Stored<Instance>) -> Plan {
     if record.pending.is_empty() {
         record.pending.apply_now = false;
     }
-    record.status = Status::ResettingMasterCredentials;
+    record.status = InstanceStatus::ResettingMasterCredentials;
     change(world, stored, &record, &[], "new master password")
 }
 
@@ -108,7 +115,7 @@ fn replace<T>(setting: &mut T, by: Option<T>) {
 }
 
 /// Applies the pending changes that are independent of all others, and need no restart.
-fn set_plain(settings: &mut Settings, pending: PendingChanges) {
+fn set_plain(settings: &mut InstanceSettings, pending: PendingChanges) {
     replace(&mut settings.iam_authentication, pending.iam_authentication);
     replace(&mut settings.multi_az, pending.multi_az);
     replace(&mut settings.subnet_group, pending.subnet_group);
@@ -128,10 +135,10 @@ fn set_plain(settings: &mut Settings, pending: PendingChanges) {
 
 /// Plans applying those of an instance's pending changes that the function `due` takes out.
 fn take(
-    world: &World,
-    stored: &Stored<Instance>,
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
     due: fn(&mut PendingChanges) -> PendingChanges,
-) -> Plan {
+) -> PlannedChange {
     let mut record = stored.record.clone();
     let mut pending = due(&mut record.pending);
     record.upgrade = begun_upgrade(&mut pending);
@@ -141,16 +148,16 @@ fn take(
     let settings = &mut record.settings;
 
     record.status = if pending.engine_version.is_some() || record.upgrade.is_some() {
-        Status::Upgrading
+        InstanceStatus::Upgrading
     } else {
-        Status::Modifying
+        InstanceStatus::Modifying
     };
     // A class or version change always needs a restart, even if the parameters stay the same.
     if pending.class.is_some() || pending.engine_version.is_some() {
         // A major upgrade rebuilds the standby, so it needs a plain reboot and no switchover.
         let is_major = record.upgrade.is_some();
         record.order = Some(if is_major {
-            Order::Reboot
+            InstanceOperation::Reboot
         } else {
             decide_renewal(&stored.record)
         });
@@ -162,8 +169,13 @@ fn take(
         .iops
         .or(settings.iops.filter(|_| pending.storage_type.is_none()));
     set_plain(settings, pending.clone());
-    if !settings.multi_az && record.order.as_ref().is_some_and(Order::needs_standby) {
-        record.order = Some(Order::Reboot);
+    if !settings.multi_az
+        && record
+            .order
+            .as_ref()
+            .is_some_and(InstanceOperation::needs_standby)
+    {
+        record.order = Some(InstanceOperation::Reboot);
     }
     replace(&mut settings.class, pending.class);
     replace(&mut settings.storage_type, pending.storage_type);
@@ -216,15 +228,15 @@ fn take(
 }
 
 /// Adds to `txn` the endpoint's claim of its address, which was free in the controller's snapshot of the catalog.
-fn claim(world: &World, txn: Txn, id: &str, endpoint: &Endpoint) -> Txn {
+fn claim(world: &ControllerInputs, txn: Txn, id: &str, endpoint: &Endpoint) -> Txn {
     let claimed = world.ports.claim(txn.clone(), endpoint.at, id);
     claimed.unwrap_or(txn)
 }
 
 /// The instance's current endpoint record, moved to the address in `record`.
 pub(super) fn moved_endpoint(
-    world: &World,
-    stored: &Stored<Instance>,
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
     record: &Instance,
 ) -> Endpoint {
     let present = world
@@ -238,7 +250,12 @@ pub(super) fn moved_endpoint(
 }
 
 /// Cancels a pending rename, because another resource has taken the name since it was requested.
-fn keep_name(world: &World, stored: &Stored<Instance>, record: &Instance, new_id: &str) -> Plan {
+fn keep_name(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+    record: &Instance,
+    new_id: &str,
+) -> PlannedChange {
     let message = format!("The DB instance keeps its name: {new_id} is in use");
     let events = [(message.as_str(), EventCategory::Notification)];
     let mut plan = change(world, stored, record, &events, "not renamed");
@@ -250,9 +267,14 @@ fn keep_name(world: &World, stored: &Stored<Instance>, record: &Instance, new_id
 }
 
 /// Renames an instance's record, and everything that refers to it. Copies on disk lie under the resource id.
-fn rename(world: &World, stored: &Stored<Instance>, mut record: Instance, new_id: &str) -> Plan {
-    record.status = Status::Renaming;
-    record.former_name = record.cluster.is_none().then(|| FormerName {
+fn rename(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+    mut record: Instance,
+    new_id: &str,
+) -> PlannedChange {
+    record.status = InstanceStatus::Renaming;
+    record.former_name = record.cluster.is_none().then(|| NameBeforeRename {
         id: stored.id.clone(),
         at: stored.record.endpoint,
     });
@@ -268,7 +290,7 @@ fn rename(world: &World, stored: &Stored<Instance>, mut record: Instance, new_id
     let mut txn = Txn::new()
         .remove(stored)
         .insert(new_id, &record)
-        .require_absent::<MemberName>(new_id)
+        .require_absent::<MemberNameRecord>(new_id)
         .discard::<Endpoint>(&member_endpoint_id(&stored.id))
         .put(&member_endpoint_id(new_id), &endpoint)
         .put(&event_id, &event);
@@ -280,7 +302,7 @@ fn rename(world: &World, stored: &Stored<Instance>, mut record: Instance, new_id
         renamed.source = Some(new_id.to_owned());
         txn = txn.replace(replica, &renamed);
     }
-    Plan {
+    PlannedChange {
         txn,
         what: format!("{}: renamed to {new_id}", stored.id),
     }
@@ -295,14 +317,17 @@ mod tests {
     async fn a_rename_reboots_for_the_parameters_that_it_waits_for() {
         let region = TestRegion::with_instances(&["one"]).await;
         let rename = |instance: &mut Instance| {
-            instance.status = Status::Renaming;
+            instance.status = InstanceStatus::Renaming;
             instance.parameters_applied.pending_reboot = true;
         };
         region.change("one", rename).await;
         let world = region.poll();
         let plan = plan_modification(&world, world.instances.get("one").unwrap()).unwrap();
         region.catalog.commit(plan.txn).await.unwrap();
-        assert_eq!(region.instance("one").await.order, Some(Order::Reboot));
+        assert_eq!(
+            region.instance("one").await.order,
+            Some(InstanceOperation::Reboot)
+        );
     }
 
     #[tokio::test]

@@ -1,31 +1,33 @@
 //! The RDS controller's choice of the next catalog change for one DB instance.
 
 use quorate_base::{NodeId, ZoneName};
-use quorate_control::{Endpoint, Plan, Stored, Txn};
+use quorate_control::{Endpoint, PlannedChange, StoredRecord, Txn};
 
-use crate::clusters::model::MemberName;
+use crate::clusters::model::MemberNameRecord;
 use crate::clusters::multi_az::change_endpoints;
-use crate::clusters::records::{member_endpoint_id, protocol_of};
+use crate::clusters::transitions::{member_endpoint_id, protocol_of};
 use crate::controller::backup::plan_backup;
-use crate::controller::departure::plan_departure;
+use crate::controller::decommission::plan_departure;
+use crate::controller::endpoint_takeover::plan_endpoint_takeover;
+use crate::controller::inputs::ControllerInputs;
+use crate::controller::lost_commits::plan_resumption;
+use crate::controller::minor_upgrade::plan_patch;
 use crate::controller::modify::plan_modification;
-use crate::controller::patch::plan_patch;
-use crate::controller::rollback::plan_resumption;
-use crate::controller::second::{awaits_exchange, plan_second, plan_silent_readers};
+use crate::controller::second_standby::{
+    awaits_exchange, plan_second_standby, plan_silent_readers,
+};
 use crate::controller::storage::{plan_storage, space_of};
-use crate::controller::succession::plan_succession;
-use crate::controller::trial::plan_trial;
-use crate::controller::world::World;
-use crate::decide::failover::{FailoverDecision, FailoverFacts, decide_failover};
-use crate::decide::lifecycle::{StatusFacts, decide_status};
+use crate::controller::trial_restore::plan_trial;
+use crate::decide::failover::{FailoverDecision, FailoverInputs, decide_failover};
+use crate::decide::lifecycle::{StatusInputs, decide_status};
 use crate::events::instance_event;
 use crate::model::{
-    Desired, EventCategory, Instance, MemberReport, MemberState, Order, Secret, SnapshotStatus,
-    Status,
+    DesiredState, EventCategory, Instance, InstanceOperation, InstanceStatus, MasterUserSecret,
+    MemberReport, MemberState, SnapshotStatus,
 };
 use crate::offerings::version_notice;
 use crate::parameters::parameters_in_force;
-use crate::proxies::{Clearance, Interruption};
+use crate::proxies::{PlannedInterruption, ProxyDrainStatus};
 
 /// The maximum standby lag for a planned failover. MySQL reports lag in whole seconds.
 const HAND_OVER_LAG_MS: u64 = 1_000;
@@ -34,8 +36,11 @@ type EventDraft<'a> = (&'a str, EventCategory);
 
 /// Plans the highest-priority catalog change that a DB instance needs; none if it needs no change.
 #[must_use]
-pub fn plan_instance(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
-    if stored.record.desired == Desired::Deleted {
+pub fn plan_instance(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
+    if stored.record.desired == DesiredState::Deleted {
         return plan_removal(world, stored);
     }
     plan_last_snapshot(world, stored)
@@ -45,10 +50,10 @@ pub fn plan_instance(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         .or_else(|| plan_failover(world, stored))
         .or_else(|| plan_promotion(world, stored))
         .or_else(|| plan_departure(world, stored))
-        .or_else(|| plan_second(world, stored))
+        .or_else(|| plan_second_standby(world, stored))
         .or_else(|| plan_silent_readers(world, stored))
         .or_else(|| plan_standby(world, stored))
-        .or_else(|| plan_succession(world, stored))
+        .or_else(|| plan_endpoint_takeover(world, stored))
         .or_else(|| plan_modification(world, stored))
         .or_else(|| plan_storage(world, stored))
         .or_else(|| plan_status(world, stored))
@@ -60,12 +65,12 @@ pub fn plan_instance(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
 /// Builds a plan that replaces a DB instance's catalog record, updates its endpoints, and emits these events. `what` describes the
 /// change.
 pub(crate) fn change(
-    world: &World,
-    stored: &Stored<Instance>,
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
     record: &Instance,
     events: &[EventDraft<'_>],
     what: &str,
-) -> Plan {
+) -> PlannedChange {
     let before = (&*stored.id, &stored.record);
     let after = (&*stored.id, record);
     let txn = change_endpoints(Txn::new(), Some(before), Some(after));
@@ -80,7 +85,7 @@ pub(crate) fn change(
         );
         txn = txn.put(&id, &event);
     }
-    Plan {
+    PlannedChange {
         txn,
         what: format!("{}: {what}", stored.id),
     }
@@ -99,7 +104,10 @@ pub(crate) fn closed_endpoint(instance: &Instance) -> Endpoint {
     }
 }
 
-fn plan_primary(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+fn plan_primary(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let instance = &stored.record;
     if instance.topology.primary.is_some() {
         return None;
@@ -132,11 +140,14 @@ fn plan_primary(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     Some(plan)
 }
 
-fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+fn plan_failover(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let instance = &stored.record;
     let topology = &instance.topology;
     let primary = topology.primary.as_ref()?;
-    let decision = decide_failover(&FailoverFacts {
+    let decision = decide_failover(&FailoverInputs {
         topology,
         desired: instance.desired,
         order: instance
@@ -173,8 +184,8 @@ fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
                 && !topology.primary_down
                 && !topology.is_primary_behind();
             if is_well
-                && let Clearance::Pending(plan) =
-                    Interruption::failover(instance).clearance(&world.view, world.now)
+                && let ProxyDrainStatus::Pending(plan) =
+                    PlannedInterruption::failover(instance).clearance(&world.view, world.now)
             {
                 return plan;
             }
@@ -182,7 +193,7 @@ fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
             record.topology.promote(&to, reason, world.now);
             if matches!(
                 record.order,
-                Some(Order::RebootWithFailover | Order::HandOver)
+                Some(InstanceOperation::RebootWithFailover | InstanceOperation::HandOver)
             ) {
                 record.order = None;
                 if let Some(failover) = &mut record.topology.failover {
@@ -214,7 +225,10 @@ fn plan_failover(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
 
 /// Lets a DB instance stop or be deleted once the snapshot that must precede that is available. If the snapshot fails, the instance
 /// stays: its data would be lost.
-fn plan_last_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+fn plan_last_snapshot(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let name = stored.record.final_snapshot.as_ref()?;
     let snapshot = world.snapshots.get(name);
     let mut record = stored.record.clone();
@@ -223,9 +237,9 @@ fn plan_last_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> 
         Some(SnapshotStatus::Creating) => None,
         Some(SnapshotStatus::Available) => {
             record.desired = match record.status {
-                Status::Stopping => Desired::Stopped,
-                _ if is_copied(world, stored) => Desired::Running,
-                _ => Desired::Deleted,
+                InstanceStatus::Stopping => DesiredState::Stopped,
+                _ if is_copied(world, stored) => DesiredState::Running,
+                _ => DesiredState::Deleted,
             };
             Some(change(
                 world,
@@ -237,12 +251,12 @@ fn plan_last_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> 
         }
         _ => {
             let message = match record.status {
-                Status::Stopping => {
+                InstanceStatus::Stopping => {
                     "The DB instance is not stopped: its snapshot could not be taken"
                 }
                 _ => "The DB instance is not deleted: its final snapshot could not be taken",
             };
-            record.status = Status::Available;
+            record.status = InstanceStatus::Available;
             let events = [(message, EventCategory::Failure)];
             Some(change(world, stored, &record, &events, message))
         }
@@ -250,18 +264,21 @@ fn plan_last_snapshot(world: &World, stored: &Stored<Instance>) -> Option<Plan> 
 }
 
 /// Whether a new read replica still needs this instance. It is promoted when its source goes, so it must have the data by then.
-fn is_copied(world: &World, stored: &Stored<Instance>) -> bool {
+fn is_copied(world: &ControllerInputs, stored: &StoredRecord<Instance>) -> bool {
     let mut replicas = world.replicas(&stored.id);
     replicas.any(|it| it.record.copies_from(&stored.id)) && !stored.record.has_failed_primary()
 }
 
 /// Begins a deletion that has waited for new read replicas.
-fn plan_deletion(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+fn plan_deletion(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let instance = &stored.record;
-    let waits = instance.status == Status::Deleting && instance.final_snapshot.is_none();
+    let waits = instance.status == InstanceStatus::Deleting && instance.final_snapshot.is_none();
     (waits && !is_copied(world, stored)).then(|| {
         let record = Instance {
-            desired: Desired::Deleted,
+            desired: DesiredState::Deleted,
             ..instance.clone()
         };
         change(world, stored, &record, &[], "no new replica needs it")
@@ -269,21 +286,21 @@ fn plan_deletion(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
 }
 
 /// Whether a planned failover should wait, because clients would stall while the standby applies its backlog of received log.
-fn awaits_replay(world: &World, instance: &Instance) -> bool {
+fn awaits_replay(world: &ControllerInputs, instance: &Instance) -> bool {
     let standby = instance.topology.standby();
     let report = standby.and_then(|(node, _)| world.report(node, &instance.resource_id));
     report.is_some_and(|report| match instance.order {
-        Some(Order::HandOver) => {
+        Some(InstanceOperation::HandOver) => {
             report.takeover.waits || !report.streaming || report.lag_ms > Some(HAND_OVER_LAG_MS)
         }
-        Some(Order::RebootWithFailover) => report.takeover.waits,
+        Some(InstanceOperation::RebootWithFailover) => report.takeover.waits,
         _ => false,
     })
 }
 
 /// Whether the primary reports a fault that the standby does not have. False if a report is missing.
 fn is_only_of_primary(
-    world: &World,
+    world: &ControllerInputs,
     instance: &Instance,
     fault: fn(&MemberReport) -> bool,
 ) -> bool {
@@ -296,16 +313,19 @@ fn is_only_of_primary(
 }
 
 /// Plans a read replica's promotion to a standalone instance. Its agent promotes the engine once the record has no source.
-fn plan_promotion(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+fn plan_promotion(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let instance = &stored.record;
-    if instance.order != Some(Order::Promote) {
+    if instance.order != Some(InstanceOperation::Promote) {
         return None;
     }
     let mut record = instance.clone();
     record.order = None;
     record.source = None;
     record.upgrade = None;
-    record.status = Status::Modifying;
+    record.status = InstanceStatus::Modifying;
     // If it has no copy of its source, it must fail, and not begin with an empty database.
     record.topology.serving.get_or_insert(record.topology.epoch);
     record.topology.epoch = record.topology.epoch.next();
@@ -320,7 +340,10 @@ fn plan_promotion(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     Some(plan)
 }
 
-fn plan_standby(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+fn plan_standby(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let instance = &stored.record;
     let topology = &instance.topology;
     let primary = topology.primary.as_ref()?;
@@ -328,7 +351,7 @@ fn plan_standby(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         && !topology.is_primary_behind()
         && !topology.in_sync
         && topology.successor.is_none();
-    if !is_due || instance.desired != Desired::Running {
+    if !is_due || instance.desired != DesiredState::Running {
         return None;
     }
     let settings = &instance.settings;
@@ -370,7 +393,9 @@ fn plan_standby(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
                 &format!("standby on {node} abandoned"),
             ))
         }
-        Some((node, _)) if world.roster.away_ms(node) >= world.config.standby_replace_after_ms => {
+        Some((node, _))
+            if world.roster.downtime_ms(node) >= world.config.standby_replace_after_ms =>
+        {
             let away = node.clone();
             let to = match &instance.cluster {
                 Some(_) => world.place(&settings.engine_version, Some(&away.zone()), &[])?,
@@ -395,7 +420,7 @@ fn plan_standby(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     }
 }
 
-fn plan_status(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+fn plan_status(world: &ControllerInputs, stored: &StoredRecord<Instance>) -> Option<PlannedChange> {
     let instance = &stored.record;
     let topology = &instance.topology;
     let group = world.group_of(instance);
@@ -403,9 +428,9 @@ fn plan_status(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         .members
         .iter()
         .all(|(node, member)| member.state == MemberState::Stopped || !world.roster.is_alive(node));
-    let facts = StatusFacts {
+    let facts = StatusInputs {
         // Skip the parameter check for an available instance: it evaluates formulas, and that status does not depend on it.
-        parameters_in_force: instance.status != Status::Available
+        parameters_in_force: instance.status != InstanceStatus::Available
             && parameters_in_force(instance, group),
         space: space_of(world, instance),
         all_stopped,
@@ -413,7 +438,7 @@ fn plan_status(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     let next = decide_status(instance, facts)?;
     let mut record = instance.clone();
     record.status = next.to;
-    if next.to == Status::Available {
+    if next.to == InstanceStatus::Available {
         record.status_detail = None;
     }
     let event: Vec<EventDraft<'_>> = next.message.iter().map(|m| (*m, next.category)).collect();
@@ -428,13 +453,16 @@ fn plan_status(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
 
 /// Removes a deleted instance's record once every member on a live node has removed its data. A node that returns later removes its
 /// orphaned data itself. Replicas are promoted first.
-fn plan_removal(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+fn plan_removal(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let waiting = world
         .replicas(&stored.id)
         .find(|replica| replica.record.order.is_none());
-    if let Some(replica) = waiting.filter(|r| r.record.desired != Desired::Deleted) {
+    if let Some(replica) = waiting.filter(|r| r.record.desired != DesiredState::Deleted) {
         let mut record = replica.record.clone();
-        record.order = Some(Order::Promote);
+        record.order = Some(InstanceOperation::Promote);
         return Some(change(
             world,
             replica,
@@ -445,7 +473,7 @@ fn plan_removal(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
     }
     if world
         .replicas(&stored.id)
-        .any(|r| r.record.desired != Desired::Deleted)
+        .any(|r| r.record.desired != DesiredState::Deleted)
     {
         return None;
     }
@@ -470,7 +498,7 @@ fn plan_removal(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         .discard::<Endpoint>(&member_endpoint_id(&stored.id))
         .put(&id, &event);
     if let Some(secret) = &stored.record.settings.master_secret {
-        txn = txn.discard::<Secret>(secret);
+        txn = txn.discard::<MasterUserSecret>(secret);
     }
     txn = change_endpoints(txn, Some((&stored.id, &stored.record)), None);
     for its in stored
@@ -479,9 +507,9 @@ fn plan_removal(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
         .iter()
         .flat_map(|form| form.instances.values())
     {
-        txn = txn.discard::<MemberName>(&its.id);
+        txn = txn.discard::<MemberNameRecord>(&its.id);
     }
-    Some(Plan {
+    Some(PlannedChange {
         txn,
         what: format!("{}: removed", stored.id),
     })

@@ -1,38 +1,41 @@
 //! Plans for an instance's storage: enforcing its limit, autoscaling, and low-storage events.
 
-use quorate_control::{Plan, Stored};
+use quorate_control::{PlannedChange, StoredRecord};
 
+use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::change;
-use crate::controller::world::World;
-use crate::decide::lifecycle::DiskSpace;
-use crate::decide::storage::{Allocation, StorageStep, decide_storage};
+use crate::decide::lifecycle::PrimarySpaceState;
+use crate::decide::storage::{StorageAllocation, StorageStep, decide_storage};
 use crate::model::{EventCategory, Instance, MemberReport};
 
-fn primary_report(world: &World, instance: &Instance) -> Option<MemberReport> {
+fn primary_report(world: &ControllerInputs, instance: &Instance) -> Option<MemberReport> {
     let primary = instance.topology.primary.as_ref()?;
     world.report(primary, &instance.resource_id)
 }
 
 /// Whether the primary has free space, by its agent's last report. The agent may not know yet of storage that was just added.
-pub(super) fn space_of(world: &World, instance: &Instance) -> DiskSpace {
+pub(super) fn space_of(world: &ControllerInputs, instance: &Instance) -> PrimarySpaceState {
     let Some(report) = primary_report(world, instance) else {
-        return DiskSpace::Unknown;
+        return PrimarySpaceState::Unknown;
     };
-    let allocation = Allocation::of(instance, world.config.storage_gib_bytes);
+    let allocation = StorageAllocation::of(instance, world.config.storage_gib_bytes);
     let is_used_up = |bytes| allocation.is_used_up(bytes, true);
     if report.storage_full {
-        DiskSpace::NoneOnDisk
+        PrimarySpaceState::NoneOnDisk
     } else if !report.data.reads_only {
-        DiskSpace::Enough
+        PrimarySpaceState::Enough
     } else if report.data.bytes.is_some_and(is_used_up) {
-        DiskSpace::UsedUp
+        PrimarySpaceState::UsedUp
     } else {
-        DiskSpace::Added
+        PrimarySpaceState::Added
     }
 }
 
 /// The next change to an instance's storage, if one is due.
-pub(super) fn plan_storage(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+pub(super) fn plan_storage(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let instance = &stored.record;
     let config = &world.config;
     let data = primary_report(world, instance)?.data;
@@ -66,8 +69,9 @@ pub(super) fn plan_storage(world: &World, stored: &Stored<Instance>) -> Option<P
         }
         StorageStep::Low => {
             storage.low_since = Some(world.now);
-            let allocation = Allocation::of(instance, gib_bytes);
-            let message = low(&stored.id, allocation, data.bytes.unwrap_or_default());
+            let allocation = StorageAllocation::of(instance, gib_bytes);
+            let message =
+                low_storage_message(&stored.id, allocation, data.bytes.unwrap_or_default());
             reported.push((message, EventCategory::LowStorage));
             let logs = data
                 .log_bytes
@@ -112,7 +116,7 @@ fn take_size(record: &mut Instance, size: u32) {
 }
 
 /// An event sentence that points out retained logs, if they take more than a tenth of the storage.
-fn held_logs(allocation: Allocation, log_bytes: u64) -> Option<String> {
+fn held_logs(allocation: StorageAllocation, log_bytes: u64) -> Option<String> {
     (log_bytes > allocation.free_bytes(0) / 10).then(|| {
         format!(
             "Logs take {} MiB of the storage. To free it, read or drop replication slots, or lower `binlog retention hours`.",
@@ -122,7 +126,7 @@ fn held_logs(allocation: Allocation, log_bytes: u64) -> Option<String> {
 }
 
 /// AWS's message for a low-storage event.
-fn low(id: &str, allocation: Allocation, data_bytes: u64) -> String {
+fn low_storage_message(id: &str, allocation: StorageAllocation, data_bytes: u64) -> String {
     let free_bytes = allocation.free_bytes(data_bytes);
     let percent = free_bytes * 100 / (u64::from(allocation.gib) * allocation.gib_bytes).max(1);
     let free_mib = free_bytes / (allocation.gib_bytes / 1_024);
@@ -136,18 +140,18 @@ fn low(id: &str, allocation: Allocation, data_bytes: u64) -> String {
 #[cfg(test)]
 mod tests {
     use quorate_base::Epoch;
-    use quorate_control::Session;
+    use quorate_control::NodeSession;
 
     use super::*;
     use crate::controller::plan::plan_instance;
     use crate::fixture::{live_session, poll_catalog};
-    use crate::model::{DataReport, EngineState, Event, Status, StorageState};
+    use crate::model::{EngineState, Event, InstanceStatus, StorageState, StorageUsageReport};
     use crate::test_region::TestRegion;
 
     const GIB: u64 = 1 << 30;
 
     /// Runs the controller until idle, with this storage report from the primary of instance `one`. Returns the changes made.
-    async fn settle(region: &TestRegion, data: DataReport) -> Vec<String> {
+    async fn settle(region: &TestRegion, data: StorageUsageReport) -> Vec<String> {
         let report = MemberReport {
             engine: EngineState::Leading,
             epoch: Epoch::FIRST,
@@ -157,13 +161,13 @@ mod tests {
             storage_full: false,
             detail: None,
             data,
-            takeover: crate::model::Takeover::default(),
+            takeover: crate::model::TakeoverReadiness::default(),
         };
         let key = MemberReport::key(&region.instance("one").await.resource_id);
         let mut done = Vec::new();
         loop {
             let report = serde_json::to_vec(&report).unwrap();
-            let session = Session {
+            let session = NodeSession {
                 observed: [(key.clone(), report.into())].into(),
                 ..live_session('a')
             };
@@ -179,11 +183,11 @@ mod tests {
         }
     }
 
-    fn data(bytes: u64, reads_only: bool) -> DataReport {
-        DataReport {
+    fn data(bytes: u64, reads_only: bool) -> StorageUsageReport {
+        StorageUsageReport {
             bytes: Some(bytes),
             reads_only,
-            ..DataReport::default()
+            ..StorageUsageReport::default()
         }
     }
 
@@ -200,7 +204,7 @@ mod tests {
         settle(&region, data(35 * GIB, false)).await;
         let instance = region.instance("one").await;
         assert!(instance.storage.is_limit);
-        assert_eq!(instance.status, Status::Available);
+        assert_eq!(instance.status, InstanceStatus::Available);
         let settings = &instance.settings;
         assert_eq!(
             (
@@ -220,7 +224,7 @@ mod tests {
         let region = TestRegion::with_instances(&["one"]).await;
         let status = async || region.instance("one").await.status;
         settle(&region, data(20 * GIB, true)).await;
-        assert_eq!(status().await, Status::StorageFull);
+        assert_eq!(status().await, InstanceStatus::StorageFull);
         region
             .change("one", |instance| {
                 instance.settings.allocated_storage_gib = 30
@@ -229,10 +233,10 @@ mod tests {
         settle(&region, data(20 * GIB, true)).await;
         assert_eq!(
             status().await,
-            Status::StorageFull,
+            InstanceStatus::StorageFull,
             "its agent has not heard of it"
         );
         settle(&region, data(20 * GIB, false)).await;
-        assert_eq!(status().await, Status::Available);
+        assert_eq!(status().await, InstanceStatus::Available);
     }
 }

@@ -1,14 +1,16 @@
 //! Starts major version upgrades, and requests the pre-upgrade snapshot.
 
-use quorate_control::{Plan, Stored, Txn};
+use quorate_control::{PlannedChange, StoredRecord, Txn};
 
 use crate::controller::backup::ordered_snapshot;
+use crate::controller::inputs::ControllerInputs;
 use crate::controller::plan::change;
-use crate::controller::world::World;
 use crate::decide::upgrade::{
-    ReplicaStep, UpgradeStep, decide_replica, decide_upgrade, replicas_behind,
+    ReplicaUpgradeStep, UpgradeStep, decide_replica, decide_upgrade, replicas_behind,
 };
-use crate::model::{EventCategory, Instance, MajorUpgrade, PendingChanges, Status, UpgradeStage};
+use crate::model::{
+    EventCategory, Instance, InstanceStatus, MajorUpgrade, PendingChanges, UpgradeStage,
+};
 use crate::parameters::lost_replica_settings;
 
 /// The major upgrade that these pending changes start, if any. Its version is then not applied as a plain setting.
@@ -19,7 +21,10 @@ pub(super) fn begun_upgrade(pending: &mut PendingChanges) -> Option<MajorUpgrade
 }
 
 /// Plans the refusal of an upgrade that is due when the instance's state no longer allows it.
-pub(super) fn plan_refusal(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+pub(super) fn plan_refusal(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let instance = &stored.record;
     instance.pending.parameter_group.as_ref()?;
     let to = instance.pending.engine_version.as_deref()?;
@@ -41,13 +46,13 @@ pub(super) fn plan_refusal(world: &World, stored: &Stored<Instance>) -> Option<P
         );
         return Some(give_up(world, stored, &why));
     }
-    (instance.status != Status::Available).then(|| give_up(world, stored, NOT_AVAILABLE))
+    (instance.status != InstanceStatus::Available).then(|| give_up(world, stored, NOT_AVAILABLE))
 }
 
 const NOT_AVAILABLE: &str = "it is not in available state";
 
 /// Abandons the upgrade: the instance keeps its version, and an event says why.
-fn give_up(world: &World, stored: &Stored<Instance>, why: &str) -> Plan {
+fn give_up(world: &ControllerInputs, stored: &StoredRecord<Instance>, why: &str) -> PlannedChange {
     let mut record = stored.record.clone();
     let pending = &mut record.pending;
     let requested = pending
@@ -57,8 +62,8 @@ fn give_up(world: &World, stored: &Stored<Instance>, why: &str) -> Plan {
     pending.version_asked = None;
     pending.apply_now &= !pending.is_empty();
     let begun = record.upgrade.take().map(|upgrade| upgrade.to);
-    if record.status == Status::Upgrading {
-        record.status = Status::Available;
+    if record.status == InstanceStatus::Upgrading {
+        record.status = InstanceStatus::Available;
     }
     let to = begun.or(requested).unwrap_or_default();
     let message = format!("The DB instance is not upgraded to version {to}: {why}");
@@ -67,18 +72,22 @@ fn give_up(world: &World, stored: &Stored<Instance>, why: &str) -> Plan {
 }
 
 /// Plans the next step for a replica that is upgraded together with its source.
-pub(super) fn plan_replica_upgrade(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+pub(super) fn plan_replica_upgrade(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let instance = &stored.record;
     let source = instance.source.as_ref()?;
     let source = world.instances.get(source)?;
     let mut record = instance.clone();
-    let is_able = instance.status == Status::Available || instance.status == Status::StorageFull;
+    let is_able = instance.status == InstanceStatus::Available
+        || instance.status == InstanceStatus::StorageFull;
     match decide_replica(instance, &source.record)? {
-        ReplicaStep::Join(upgrade) => {
+        ReplicaUpgradeStep::Join(upgrade) => {
             let warning = delay_warning(world, instance, &upgrade.parameter_group);
             record.upgrade = Some(upgrade);
             if is_able {
-                record.status = Status::Upgrading;
+                record.status = InstanceStatus::Upgrading;
             }
             // This is AWS's event message.
             let message =
@@ -88,10 +97,10 @@ pub(super) fn plan_replica_upgrade(world: &World, stored: &Stored<Instance>) -> 
             let what = "upgraded with its source";
             Some(change(world, stored, &record, &events, what))
         }
-        ReplicaStep::Stay => {
+        ReplicaUpgradeStep::Stay => {
             record.upgrade = None;
-            if instance.status == Status::Upgrading {
-                record.status = Status::Available;
+            if instance.status == InstanceStatus::Upgrading {
+                record.status = InstanceStatus::Available;
             }
             let message = "The DB instance keeps its version, because its source was not upgraded";
             let events = [(message, EventCategory::Notification)];
@@ -102,7 +111,7 @@ pub(super) fn plan_replica_upgrade(world: &World, stored: &Stored<Instance>) -> 
 }
 
 /// The event for a read replica whose parameter group in the later version lacks its delay.
-fn delay_warning(world: &World, replica: &Instance, next: &str) -> Option<String> {
+fn delay_warning(world: &ControllerInputs, replica: &Instance, next: &str) -> Option<String> {
     let lost = lost_replica_settings(&world.view, [&replica.settings.parameter_group, next])
         .inspect_err(|error| tracing::warn!(%error, "a replica's parameter groups cannot be read"))
         .ok()?;
@@ -113,14 +122,17 @@ fn delay_warning(world: &World, replica: &Instance, next: &str) -> Option<String
 }
 
 /// Plans the next step of the upgrade that is under way. The primary's agent does the rest.
-pub(super) fn plan_upgrade(world: &World, stored: &Stored<Instance>) -> Option<Plan> {
+pub(super) fn plan_upgrade(
+    world: &ControllerInputs,
+    stored: &StoredRecord<Instance>,
+) -> Option<PlannedChange> {
     let instance = &stored.record;
     let upgrade = instance.upgrade.as_ref()?;
     if instance.source.is_some() && instance.program().traits().replicates_pages {
         // A replica's upgrade ends with its source's.
         return None;
     }
-    if instance.status == Status::Failed {
+    if instance.status == InstanceStatus::Failed {
         // Give up the upgrade, so that a modification that fixes the instance is not blocked.
         return Some(give_up(world, stored, NOT_AVAILABLE));
     }
@@ -129,7 +141,7 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Instance>) -> Option<P
         _ => None,
     };
     // An upgrade that is part of a restore needs no pre-upgrade snapshot: the restored one serves as that.
-    let days = if instance.status == Status::Creating {
+    let days = if instance.status == InstanceStatus::Creating {
         0
     } else {
         instance.settings.backup_retention_days
@@ -154,7 +166,7 @@ pub(super) fn plan_upgrade(world: &World, stored: &Stored<Instance>) -> Option<P
             })?;
             record.upgrade = enter(UpgradeStage::Saving(id));
             let txn: Txn = ordered.replace(stored, &record);
-            Some(Plan {
+            Some(PlannedChange {
                 txn,
                 what: format!("{}: a snapshot is taken before its upgrade", stored.id),
             })

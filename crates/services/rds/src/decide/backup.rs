@@ -1,15 +1,16 @@
 //! Decides when an instance's automated snapshots are taken, and when they expire together with their archived log.
 
 use quorate_backup::{
-    BASE_AGE_MAX_MS, Base, Expired, Restorable, Unrestorable, decide_expiry, decide_restore,
-    is_base_due, open_chain, restorable, retention_start,
+    BASE_AGE_MAX_MS, BaseBackup, ExpiredBackups, RestorableRange, UnrestorableReason,
+    decide_expiry, decide_restore, is_base_due, open_chain, restorable, retention_start,
 };
 use quorate_base::{UnixMillis, daily_window_began};
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 
 use crate::model::SnapshotStatus;
 use crate::model::{
-    Desired, Instance, InstanceBackup, LogOffset, Restore, RestoreLog, Snapshot, Status,
+    DesiredState, Instance, InstanceBackup, InstanceRestore, InstanceStatus, LogOffset,
+    LogToReplay, Snapshot,
 };
 
 const DAY_MS: u64 = 24 * 3_600_000;
@@ -22,16 +23,16 @@ pub enum BackupStep<'s> {
     /// Delete the automated snapshot with this identifier.
     Remove(&'s str),
     /// Delete these automated snapshots, whose retention has ended, and the archived log that only they need.
-    Expire(Expired<LogOffset>),
+    Expire(ExpiredBackups<LogOffset>),
 }
 
 /// The automated snapshots that can serve as base backups for PITR.
 #[must_use]
-pub fn bases_of(automated: &[(&str, &Snapshot)]) -> Vec<Base<LogOffset>> {
+pub fn bases_of(automated: &[(&str, &Snapshot)]) -> Vec<BaseBackup<LogOffset>> {
     let base = |(id, snapshot): &(&str, &Snapshot)| {
         let object = snapshot.object.as_ref()?;
         let is_complete = snapshot.status == SnapshotStatus::Available;
-        is_complete.then_some(Base {
+        is_complete.then_some(BaseBackup {
             id: (*id).to_owned(),
             place: object.log_from?,
             at: object.complete_at?,
@@ -43,7 +44,7 @@ pub fn bases_of(automated: &[(&str, &Snapshot)]) -> Vec<Base<LogOffset>> {
 /// The automated snapshots of the instance with this resource id, by their identifiers.
 #[must_use]
 pub fn automated_of<'s>(
-    snapshots: impl IntoIterator<Item = &'s Stored<Snapshot>>,
+    snapshots: impl IntoIterator<Item = &'s StoredRecord<Snapshot>>,
     resource_id: &str,
 ) -> Vec<(&'s str, &'s Snapshot)> {
     let snapshots = snapshots.into_iter().map(|s| (s.id.as_str(), &s.record));
@@ -58,7 +59,7 @@ pub fn restorable_to(
     automated: &[(&str, &Snapshot)],
     days: u32,
     now: UnixMillis,
-) -> Vec<Restorable> {
+) -> Vec<RestorableRange> {
     restorable(&log.chains, &bases_of(automated), days, now)
 }
 
@@ -74,18 +75,18 @@ pub fn choose_restore(
     days: u32,
     to: Option<UnixMillis>,
     now: UnixMillis,
-) -> Result<Restore, Unrestorable> {
+) -> Result<InstanceRestore, UnrestorableReason> {
     let latest = restorable_to(log, automated, days, now)
         .last()
         .map(|s| s.latest);
-    let restore_time = to.or(latest).ok_or(Unrestorable::Nothing)?;
+    let restore_time = to.or(latest).ok_or(UnrestorableReason::Nothing)?;
     let plan = decide_restore(&log.chains, &bases_of(automated), days, restore_time, now)?;
     let base = automated.iter().find(|(id, _)| *id == plan.base);
     let object = base.and_then(|(_, snapshot)| snapshot.object.clone());
-    Ok(Restore {
+    Ok(InstanceRestore {
         snapshot: plan.base,
-        object: object.ok_or(Unrestorable::Nothing)?,
-        log: Some(RestoreLog {
+        object: object.ok_or(UnrestorableReason::Nothing)?,
+        log: Some(LogToReplay {
             of: resource_id.to_owned(),
             to,
             runs: plan.runs,
@@ -124,7 +125,8 @@ pub fn decide_backup<'s>(
     if let Some((id, _)) = automated.iter().find(|snapshot| is_old(snapshot)) {
         return Some(BackupStep::Remove(id));
     }
-    let is_free = instance.status == Status::Available && instance.desired == Desired::Running;
+    let is_free =
+        instance.status == InstanceStatus::Available && instance.desired == DesiredState::Running;
     if days == 0 || !is_free {
         return None;
     }
@@ -157,10 +159,10 @@ pub fn decide_backup<'s>(
 /// stalled keeps them.
 fn expired(
     log: &InstanceBackup,
-    bases: &[Base<LogOffset>],
+    bases: &[BaseBackup<LogOffset>],
     days: u32,
     now: UnixMillis,
-) -> Option<Expired<LogOffset>> {
+) -> Option<ExpiredBackups<LogOffset>> {
     if log.chains.is_empty() {
         return None;
     }
@@ -173,7 +175,7 @@ fn expired(
         return decide_expiry(&log.chains, bases, days, start);
     }
     let runs = log.chains.iter().flat_map(|chain| &chain.runs);
-    Some(Expired {
+    Some(ExpiredBackups {
         bases: bases.iter().map(|base| base.id.clone()).collect(),
         folders: runs.map(|run| run.folder.clone()).collect(),
         chains: Vec::new(),
@@ -182,10 +184,10 @@ fn expired(
 
 #[cfg(test)]
 mod tests {
-    use quorate_backup::{LogChain, LogRun};
+    use quorate_backup::{LogChain, LogFileSeries};
 
     use super::*;
-    use crate::model::{Settings, SnapshotObject};
+    use crate::model::{InstanceSettings, SnapshotObject};
     use crate::test_region::available_instance;
 
     /// The tests' current time: 03:15 UTC on an arbitrary day.
@@ -263,7 +265,7 @@ mod tests {
 
     /// Builds an archived log of this many hours in two folders, with a base snapshot at the start of each.
     fn with_log(instance: &Instance, hours: u64) -> (InstanceBackup, Vec<(String, Snapshot)>) {
-        let run = |folder: &str, after, end| LogRun {
+        let run = |folder: &str, after, end| LogFileSeries {
             folder: folder.to_owned(),
             after: LogOffset(after),
             end: LogOffset(end),
@@ -327,7 +329,7 @@ mod tests {
         assert_eq!(expired.folders.into_iter().collect::<Vec<_>>(), ["a"]);
 
         let off = Instance {
-            settings: Settings {
+            settings: InstanceSettings {
                 backup_retention_days: 0,
                 ..instance.settings.clone()
             },

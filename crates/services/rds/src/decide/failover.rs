@@ -7,17 +7,17 @@
 
 use quorate_base::NodeId;
 
-use crate::model::{Desired, MemberState, Order, Topology};
+use crate::model::{DesiredState, InstanceOperation, InstanceTopology, MemberState};
 
 /// The inputs of the failover decision: one consistent snapshot of the catalog and of the nodes' sessions.
 #[derive(Debug, Clone)]
-pub struct FailoverFacts<'a> {
+pub struct FailoverInputs<'a> {
     /// The instance's topology.
-    pub topology: &'a Topology,
+    pub topology: &'a InstanceTopology,
     /// Whether the instance's engines should be running, stopped or deleted.
-    pub desired: Desired,
+    pub desired: DesiredState,
     /// The user's last one-off request, such as a reboot with failover.
-    pub order: Option<&'a Order>,
+    pub order: Option<&'a InstanceOperation>,
     /// Whether the primary's node may still act on its lease.
     pub primary_alive: bool,
     /// Whether the standby's node is alive: it renews its session with the catalog's leader.
@@ -48,8 +48,8 @@ pub enum FailoverDecision {
 
 /// Decides whether to keep, restart or replace an instance's primary.
 #[must_use]
-pub fn decide_failover(facts: &FailoverFacts<'_>) -> FailoverDecision {
-    let FailoverFacts {
+pub fn decide_failover(facts: &FailoverInputs<'_>) -> FailoverDecision {
+    let FailoverInputs {
         topology,
         desired,
         order,
@@ -59,7 +59,7 @@ pub fn decide_failover(facts: &FailoverFacts<'_>) -> FailoverDecision {
         only_standby_is_intact,
         only_standby_stays,
     } = facts;
-    if *desired != Desired::Running || topology.primary.is_none() {
+    if *desired != DesiredState::Running || topology.primary.is_none() {
         return FailoverDecision::Stay;
     }
     let promotable = topology
@@ -74,9 +74,9 @@ pub fn decide_failover(facts: &FailoverFacts<'_>) -> FailoverDecision {
         Some("the database engine of the primary stopped")
     } else if !primary_alive {
         Some("the primary's zone does not answer")
-    } else if matches!(order, Some(Order::RebootWithFailover)) {
+    } else if matches!(order, Some(InstanceOperation::RebootWithFailover)) {
         Some("a user asked for it")
-    } else if matches!(order, Some(Order::HandOver)) {
+    } else if matches!(order, Some(InstanceOperation::HandOver)) {
         Some("the standby runs with the new class or version")
     } else if *only_standby_has_space && topology.is_serving() {
         Some("the primary has no storage left")
@@ -105,21 +105,21 @@ mod tests {
     use quorate_base::{Epoch, UnixMillis};
 
     use super::*;
-    use crate::model::Member;
+    use crate::model::InstanceMember;
 
     fn node(letter: char) -> NodeId {
         format!("us-east-1{letter}-1").parse().unwrap()
     }
 
-    fn topology(in_sync: bool, primary_down: bool) -> Topology {
-        let member = Member {
+    fn topology(in_sync: bool, primary_down: bool) -> InstanceTopology {
+        let member = InstanceMember {
             behind: None,
             state: MemberState::Running,
             address: None,
             incarnation: 0,
             since: UnixMillis(0),
         };
-        Topology {
+        InstanceTopology {
             epoch: Epoch(7),
             primary: Some(node('a')),
             serving: Some(Epoch(7)),
@@ -127,17 +127,17 @@ mod tests {
             in_sync,
             primary_down,
             members: BTreeMap::from([(node('a'), member.clone()), (node('b'), member)]),
-            ..Topology::default()
+            ..InstanceTopology::default()
         }
     }
 
     /// Columns: in sync, engine reported dead, primary's node alive, standby's node alive, failover ordered.
     fn decide(row: [bool; 5]) -> FailoverDecision {
         let [in_sync, primary_down, primary_alive, standby_alive, ordered] = row;
-        decide_failover(&FailoverFacts {
+        decide_failover(&FailoverInputs {
             topology: &topology(in_sync, primary_down),
-            desired: Desired::Running,
-            order: ordered.then_some(&Order::RebootWithFailover),
+            desired: DesiredState::Running,
+            order: ordered.then_some(&InstanceOperation::RebootWithFailover),
             primary_alive,
             standby_alive,
             only_standby_has_space: false,
@@ -188,9 +188,9 @@ mod tests {
     #[test]
     fn a_damaged_primary_hands_over_only_to_a_standby_in_sync() {
         for in_sync in [true, false] {
-            let facts = FailoverFacts {
+            let facts = FailoverInputs {
                 topology: &topology(in_sync, false),
-                desired: Desired::Running,
+                desired: DesiredState::Running,
                 order: None,
                 primary_alive: true,
                 standby_alive: true,
@@ -206,9 +206,9 @@ mod tests {
     #[test]
     fn a_primary_without_space_hands_over_to_a_standby_that_has_some() {
         for (in_sync, standby_alive) in [(true, true), (false, true), (true, false)] {
-            let facts = FailoverFacts {
+            let facts = FailoverInputs {
                 topology: &topology(in_sync, false),
-                desired: Desired::Running,
+                desired: DesiredState::Running,
                 order: None,
                 primary_alive: true,
                 standby_alive,
@@ -224,9 +224,9 @@ mod tests {
     #[test]
     fn a_primary_whose_node_leaves_hands_over_once_its_standby_is_in_sync() {
         for in_sync in [false, true] {
-            let facts = FailoverFacts {
+            let facts = FailoverInputs {
                 topology: &topology(in_sync, false),
-                desired: Desired::Running,
+                desired: DesiredState::Running,
                 order: None,
                 primary_alive: true,
                 standby_alive: true,
@@ -260,9 +260,9 @@ mod tests {
         let mut topology = topology(true, true);
         topology.members.get_mut(&node('a')).unwrap().state = MemberState::Failed;
         for standby_alive in [false, true] {
-            let decision = decide_failover(&FailoverFacts {
+            let decision = decide_failover(&FailoverInputs {
                 topology: &topology,
-                desired: Desired::Running,
+                desired: DesiredState::Running,
                 order: None,
                 primary_alive: true,
                 standby_alive,
@@ -279,11 +279,11 @@ mod tests {
     #[test]
     fn an_instance_that_should_not_run_has_no_failover() {
         let topology = topology(true, true);
-        for desired in [Desired::Stopped, Desired::Deleted] {
-            let facts = FailoverFacts {
+        for desired in [DesiredState::Stopped, DesiredState::Deleted] {
+            let facts = FailoverInputs {
                 topology: &topology,
                 desired,
-                order: Some(&Order::RebootWithFailover),
+                order: Some(&InstanceOperation::RebootWithFailover),
                 primary_alive: false,
                 standby_alive: true,
                 only_standby_has_space: true,

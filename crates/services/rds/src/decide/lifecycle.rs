@@ -1,21 +1,21 @@
 //! Status transitions of instances, and their events.
 
-use crate::model::{Desired, EventCategory, Instance, MemberState, Status};
+use crate::model::{DesiredState, EventCategory, Instance, InstanceStatus, MemberState};
 
 /// The inputs for deciding an instance's status, besides its record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StatusFacts {
+pub struct StatusInputs {
     /// Whether the primary runs with the parameters that its class, version and parameter group call for, with no restart pending.
     pub parameters_in_force: bool,
     /// Whether the primary can take more data.
-    pub space: DiskSpace,
+    pub space: PrimarySpaceState,
     /// Whether all of the DB instance's members on live nodes have stopped their engines.
     pub all_stopped: bool,
 }
 
 /// Whether a primary can take more data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DiskSpace {
+pub enum PrimarySpaceState {
     /// The primary has not reported its free space.
     Unknown,
     /// The primary has enough space.
@@ -30,17 +30,21 @@ pub enum DiskSpace {
 
 /// A status transition and its event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StatusMove {
+pub struct StatusTransition {
     /// The DB instance's new status.
-    pub to: Status,
+    pub to: InstanceStatus,
     /// The message of the event for this status change; none if AWS has no event for it.
     pub message: Option<&'static str>,
     /// The category of the event for this status change.
     pub category: EventCategory,
 }
 
-fn moved(to: Status, message: &'static str, category: EventCategory) -> Option<StatusMove> {
-    Some(StatusMove {
+fn moved(
+    to: InstanceStatus,
+    message: &'static str,
+    category: EventCategory,
+) -> Option<StatusTransition> {
+    Some(StatusTransition {
         to,
         message: Some(message),
         category,
@@ -63,12 +67,14 @@ pub fn is_complete(instance: &Instance) -> bool {
 /// Whether leftover data on former members' nodes may be deleted. It must stay while the instance's standby is still being built.
 #[must_use]
 pub fn may_forget_copies(instance: &Instance) -> bool {
-    instance.desired == Desired::Deleted || !instance.settings.multi_az || instance.topology.in_sync
+    instance.desired == DesiredState::Deleted
+        || !instance.settings.multi_az
+        || instance.topology.in_sync
 }
 
 /// Decides a DB instance's next status and its event; none if the status stays.
 #[must_use]
-pub fn decide_status(instance: &Instance, facts: StatusFacts) -> Option<StatusMove> {
+pub fn decide_status(instance: &Instance, facts: StatusInputs) -> Option<StatusTransition> {
     let topology = &instance.topology;
     let credentials_in_force = instance.credentials_applied
         == Some(instance.settings.master_verifier.fingerprint())
@@ -80,69 +86,69 @@ pub fn decide_status(instance: &Instance, facts: StatusFacts) -> Option<StatusMo
     // run yet.
     let is_up = topology.is_serving() && primary == Some(MemberState::Running);
     match instance.status {
-        _ if instance.desired == Desired::Deleted => None,
-        Status::Creating if settled => moved(
-            Status::Available,
+        _ if instance.desired == DesiredState::Deleted => None,
+        InstanceStatus::Creating if settled => moved(
+            InstanceStatus::Available,
             "DB instance created",
             EventCategory::Creation,
         ),
-        Status::Creating
-        | Status::Available
-        | Status::Starting
-        | Status::Rebooting
-        | Status::Modifying
-        | Status::Renaming
-        | Status::ResettingMasterCredentials
-        | Status::Upgrading
+        InstanceStatus::Creating
+        | InstanceStatus::Available
+        | InstanceStatus::Starting
+        | InstanceStatus::Rebooting
+        | InstanceStatus::Modifying
+        | InstanceStatus::Renaming
+        | InstanceStatus::ResettingMasterCredentials
+        | InstanceStatus::Upgrading
             if primary_failed =>
         {
             moved(
-                Status::Failed,
+                InstanceStatus::Failed,
                 "The DB instance cannot be brought up",
                 EventCategory::Failure,
             )
         }
-        Status::Modifying | Status::Upgrading | Status::Renaming
+        InstanceStatus::Modifying | InstanceStatus::Upgrading | InstanceStatus::Renaming
             if settled
                 && facts.parameters_in_force
                 && credentials_in_force
-                && facts.space != DiskSpace::Added =>
+                && facts.space != PrimarySpaceState::Added =>
         {
             let message = "Finished applying modification to the DB instance";
             moved(
-                Status::Available,
+                InstanceStatus::Available,
                 message,
                 EventCategory::ConfigurationChange,
             )
         }
-        Status::ResettingMasterCredentials if settled && credentials_in_force => {
+        InstanceStatus::ResettingMasterCredentials if settled && credentials_in_force => {
             let message = "Reset master credentials";
             moved(
-                Status::Available,
+                InstanceStatus::Available,
                 message,
                 EventCategory::ConfigurationChange,
             )
         }
-        Status::Rebooting if topology.is_serving() && instance.order.is_none() => moved(
-            Status::Available,
+        InstanceStatus::Rebooting if topology.is_serving() && instance.order.is_none() => moved(
+            InstanceStatus::Available,
             "DB instance restarted",
             EventCategory::Availability,
         ),
-        Status::Stopping if facts.all_stopped => moved(
-            Status::Stopped,
+        InstanceStatus::Stopping if facts.all_stopped => moved(
+            InstanceStatus::Stopped,
             "DB instance stopped",
             EventCategory::Availability,
         ),
-        Status::Starting if is_up => moved(
-            Status::Available,
+        InstanceStatus::Starting if is_up => moved(
+            InstanceStatus::Available,
             "DB instance started",
             EventCategory::Availability,
         ),
-        Status::Available | Status::StorageFull => {
+        InstanceStatus::Available | InstanceStatus::StorageFull => {
             decide_full(instance.status, facts.space, topology.is_serving())
         }
-        Status::Failed if is_up => moved(
-            Status::Available,
+        InstanceStatus::Failed if is_up => moved(
+            InstanceStatus::Available,
             "DB instance is back",
             EventCategory::Recovery,
         ),
@@ -151,17 +157,27 @@ pub fn decide_status(instance: &Instance, facts: StatusFacts) -> Option<StatusMo
 }
 
 /// Decides whether an instance enters or leaves the `storage-full` status.
-fn decide_full(status: Status, space: DiskSpace, serves: bool) -> Option<StatusMove> {
-    let full = |message| moved(Status::StorageFull, message, EventCategory::LowStorage);
+fn decide_full(
+    status: InstanceStatus,
+    space: PrimarySpaceState,
+    serves: bool,
+) -> Option<StatusTransition> {
+    let full = |message| {
+        moved(
+            InstanceStatus::StorageFull,
+            message,
+            EventCategory::LowStorage,
+        )
+    };
     match (status, space) {
-        (Status::Available, DiskSpace::NoneOnDisk) => full(
+        (InstanceStatus::Available, PrimarySpaceState::NoneOnDisk) => full(
             "DB instance has exhausted its storage: free up space on the disk that holds its data",
         ),
-        (Status::Available, DiskSpace::UsedUp) => {
+        (InstanceStatus::Available, PrimarySpaceState::UsedUp) => {
             full("Allocated storage has been exhausted. Allocate additional storage to resolve.")
         }
-        (Status::StorageFull, DiskSpace::Enough) if serves => moved(
-            Status::Available,
+        (InstanceStatus::StorageFull, PrimarySpaceState::Enough) if serves => moved(
+            InstanceStatus::Available,
             "DB instance has free storage again",
             EventCategory::Recovery,
         ),

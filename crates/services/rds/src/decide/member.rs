@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 
 use quorate_base::Epoch;
 
-use crate::model::Desired;
+use crate::model::DesiredState;
 
 const BEHIND: &str = "The primary's data is older than commits that were acknowledged, and no standby is in sync. \
     Bring its newest disk back, restore to a point in time, or promote a read replica. \
@@ -20,7 +20,7 @@ const BEHIND: &str = "The primary's data is older than commits that were acknowl
 
 /// Identifies the primary whose log a copy of the data continues: an instance, by resource id, at one of its epochs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Lineage {
+pub struct LogLineage {
     /// The resource id of the DB instance whose primary wrote the log. For a read replica that is its source, and otherwise its own
     /// instance.
     pub resource_id: String,
@@ -30,29 +30,29 @@ pub struct Lineage {
 
 /// The primary that a follower should follow.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct UpstreamFacts {
+pub struct UpstreamPrimary {
     /// The address on which the primary's engine listens.
     pub address: SocketAddr,
     /// The instance whose primary this upstream is, and its epoch.
-    pub lineage: Lineage,
+    pub lineage: LogLineage,
 }
 
 /// The state of a member's data on disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum CopyFacts {
+pub enum ObservedDataState {
     /// The server has no data on disk, or only the remains of an interrupted copy.
     None,
     /// The data on disk is complete, but its incarnation number differs from the one that the catalog has for this server.
     Outdated,
     /// The data on disk is complete, and last ran as a primary. Holds the DB instance and the epoch at which it did.
-    Led(Lineage),
+    Led(LogLineage),
     /// The data is complete, and last replicated from this instance's primary at this epoch.
-    Followed(Lineage),
+    Followed(LogLineage),
 }
 
 /// Whether the engine of one server of a DB instance is running, and in which role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum EngineFacts {
+pub enum ObservedEngineState {
     /// The server's engine is not running.
     Down,
     /// The engine runs as a primary.
@@ -63,13 +63,13 @@ pub enum EngineFacts {
 
 /// The inputs for deciding a member's next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemberFacts {
+pub struct MemberStepInputs {
     /// Whether the instance's engines should be running, stopped or deleted.
-    pub desired: Desired,
+    pub desired: DesiredState,
     /// Whether this server should accept writes: it is the primary of a DB instance that is not a read replica.
     pub leads: bool,
     /// The instance's own resource id and current epoch, which identify the log that its primary writes.
-    pub own: Lineage,
+    pub own: LogLineage,
     /// Whether this member is a read replica of another instance.
     pub is_replica: bool,
     /// Whether the instance has ever served. If so, a primary without data on disk has lost its data.
@@ -85,11 +85,11 @@ pub struct MemberFacts {
     /// Whether data that last ran as primary at an earlier epoch may run as primary at the current one.
     pub resumes: bool,
     /// The primary that a follower should replicate from; none while that primary does not serve.
-    pub upstream: Option<UpstreamFacts>,
+    pub upstream: Option<UpstreamPrimary>,
     /// The state of the member's data on disk.
-    pub copy: CopyFacts,
+    pub copy: ObservedDataState,
     /// The state of the engine.
-    pub engine: EngineFacts,
+    pub engine: ObservedEngineState,
     /// Whether the engine exited unexpectedly since it was last started.
     pub crashed: bool,
     /// Whether the data is being upgraded to another major version, so that no engine may start on it.
@@ -108,16 +108,16 @@ pub enum MemberStep {
     /// Initialize a new, empty database in the server's data folder.
     Initialize,
     /// Copy the data of the primary that this server replicates from. Any existing data stays until the new copy is complete.
-    Copy(UpstreamFacts),
+    Copy(UpstreamPrimary),
     /// Switch replication to this primary, which is of another DB instance or epoch. Continue from the data's current log position,
     /// without a rewind.
-    Turn(UpstreamFacts),
+    Turn(UpstreamPrimary),
     /// Stop the engine, and rewind or recopy its data so that it can follow this upstream.
-    Realign(UpstreamFacts),
+    Realign(UpstreamPrimary),
     /// Start the engine as the DB instance's primary, which accepts writes.
     StartLeader,
     /// Start the engine as a standby or replica. It has no upstream if it is about to be promoted.
-    StartFollower(Option<UpstreamFacts>),
+    StartFollower(Option<UpstreamPrimary>),
     /// Continue upgrading the data to another major version.
     Upgrade,
     /// Promote the running follower.
@@ -141,96 +141,110 @@ pub enum MemberStep {
 
 /// Decides the agent's next reconcile step for one server of a DB instance.
 #[must_use]
-pub fn decide_member(facts: &MemberFacts) -> MemberStep {
+pub fn decide_member(facts: &MemberStepInputs) -> MemberStep {
     match facts.desired {
-        Desired::Deleted => return MemberStep::Remove,
-        Desired::Stopped if facts.engine != EngineFacts::Down => return MemberStep::Stop,
-        Desired::Stopped => return MemberStep::Wait("the instance is stopped"),
-        Desired::Running => {}
+        DesiredState::Deleted => return MemberStep::Remove,
+        DesiredState::Stopped if facts.engine != ObservedEngineState::Down => {
+            return MemberStep::Stop;
+        }
+        DesiredState::Stopped => return MemberStep::Wait("the instance is stopped"),
+        DesiredState::Running => {}
     }
     if facts.leads {
-        decide_leader(facts)
+        decide_primary_step(facts)
     } else {
         decide_follower(facts)
     }
 }
 
-fn decide_leader(facts: &MemberFacts) -> MemberStep {
-    if facts.behind && facts.copy != CopyFacts::None {
+fn decide_primary_step(facts: &MemberStepInputs) -> MemberStep {
+    if facts.behind && facts.copy != ObservedDataState::None {
         return match facts.engine {
-            EngineFacts::Down if facts.in_sync => {
+            ObservedEngineState::Down if facts.in_sync => {
                 MemberStep::Wait("its data is older than the standby's, which has to take over")
             }
-            EngineFacts::Down => MemberStep::Lost(BEHIND),
+            ObservedEngineState::Down => MemberStep::Lost(BEHIND),
             _ => MemberStep::Stop,
         };
     }
     match (&facts.copy, facts.engine) {
-        (_, EngineFacts::Follows) if facts.lease_held => MemberStep::Promote,
-        (CopyFacts::Led(lineage), EngineFacts::Leads) if *lineage == facts.own => {
+        (_, ObservedEngineState::Follows) if facts.lease_held => MemberStep::Promote,
+        (ObservedDataState::Led(lineage), ObservedEngineState::Leads) if *lineage == facts.own => {
             MemberStep::Supervise
         }
         // The engine is still primary of an older epoch, although the catalog has failed over and back. Stop it: only followers are
         // rewound or recopied.
-        (_, EngineFacts::Leads) => MemberStep::Stop,
-        (CopyFacts::Led(lineage), _)
+        (_, ObservedEngineState::Leads) => MemberStep::Stop,
+        (ObservedDataState::Led(lineage), _)
             if facts.primary_down && facts.failed && *lineage == facts.own =>
         {
             MemberStep::Found
         }
         (_, _) if facts.primary_down => MemberStep::Wait("the standby is about to be promoted"),
-        (CopyFacts::Led(lineage), EngineFacts::Down) if facts.upgrades && *lineage == facts.own => {
+        (ObservedDataState::Led(lineage), ObservedEngineState::Down)
+            if facts.upgrades && *lineage == facts.own =>
+        {
             MemberStep::Upgrade
         }
-        (CopyFacts::Led(lineage), EngineFacts::Down)
+        (ObservedDataState::Led(lineage), ObservedEngineState::Down)
             if facts.crashed && facts.in_sync && *lineage == facts.own =>
         {
             MemberStep::ReportDown
         }
         (_, _) if !facts.lease_held => MemberStep::Wait("the node does not hold its lease"),
-        (CopyFacts::None | CopyFacts::Outdated, _) if facts.ever_served => {
+        (ObservedDataState::None | ObservedDataState::Outdated, _) if facts.ever_served => {
             MemberStep::Lost("the primary's data is missing")
         }
-        (CopyFacts::None, _) => MemberStep::Initialize,
-        (CopyFacts::Outdated, _) => MemberStep::Remove,
-        (CopyFacts::Led(lineage), _) if *lineage == facts.own => MemberStep::StartLeader,
-        (CopyFacts::Led(_), _) if facts.resumes => MemberStep::Resume,
-        (CopyFacts::Led(_), _) => MemberStep::Lost("the primary's data is from an older epoch"),
-        (CopyFacts::Followed(_), _) => MemberStep::StartFollower(None),
+        (ObservedDataState::None, _) => MemberStep::Initialize,
+        (ObservedDataState::Outdated, _) => MemberStep::Remove,
+        (ObservedDataState::Led(lineage), _) if *lineage == facts.own => MemberStep::StartLeader,
+        (ObservedDataState::Led(_), _) if facts.resumes => MemberStep::Resume,
+        (ObservedDataState::Led(_), _) => {
+            MemberStep::Lost("the primary's data is from an older epoch")
+        }
+        (ObservedDataState::Followed(_), _) => MemberStep::StartFollower(None),
     }
 }
 
-fn decide_follower(facts: &MemberFacts) -> MemberStep {
+fn decide_follower(facts: &MemberStepInputs) -> MemberStep {
     // Among followers, only a read replica continues a major version upgrade. A former primary that has become a standby abandons
     // its upgrade.
-    if facts.is_replica && facts.upgrades && facts.engine == EngineFacts::Down {
+    if facts.is_replica && facts.upgrades && facts.engine == ObservedEngineState::Down {
         return MemberStep::Upgrade;
     }
     let Some(upstream) = &facts.upstream else {
         return match facts.engine {
             // A primary of an older epoch must stop serving at once.
-            EngineFacts::Leads => MemberStep::Stop,
-            EngineFacts::Follows => MemberStep::Supervise,
-            EngineFacts::Down => MemberStep::Wait("there is no primary to follow"),
+            ObservedEngineState::Leads => MemberStep::Stop,
+            ObservedEngineState::Follows => MemberStep::Supervise,
+            ObservedEngineState::Down => MemberStep::Wait("there is no primary to follow"),
         };
     };
     if facts.behind {
         return MemberStep::Rebuild;
     }
     match (&facts.copy, facts.engine) {
-        (CopyFacts::Followed(lineage), engine) if *lineage == upstream.lineage => match engine {
-            EngineFacts::Down => MemberStep::StartFollower(Some(upstream.clone())),
-            EngineFacts::Follows => MemberStep::Supervise,
-            EngineFacts::Leads => MemberStep::Stop,
-        },
-        (_, EngineFacts::Leads) => MemberStep::Stop,
+        (ObservedDataState::Followed(lineage), engine) if *lineage == upstream.lineage => {
+            match engine {
+                ObservedEngineState::Down => MemberStep::StartFollower(Some(upstream.clone())),
+                ObservedEngineState::Follows => MemberStep::Supervise,
+                ObservedEngineState::Leads => MemberStep::Stop,
+            }
+        }
+        (_, ObservedEngineState::Leads) => MemberStep::Stop,
         // The data is missing, or belongs to an earlier incarnation of the member, so the engine must not keep running on it.
-        (CopyFacts::None | CopyFacts::Outdated, EngineFacts::Follows) => MemberStep::Stop,
-        (CopyFacts::None | CopyFacts::Outdated, EngineFacts::Down) => {
+        (ObservedDataState::None | ObservedDataState::Outdated, ObservedEngineState::Follows) => {
+            MemberStep::Stop
+        }
+        (ObservedDataState::None | ObservedDataState::Outdated, ObservedEngineState::Down) => {
             MemberStep::Copy(upstream.clone())
         }
-        (CopyFacts::Followed(_), _) if facts.is_replica => MemberStep::Turn(upstream.clone()),
-        (CopyFacts::Led(_) | CopyFacts::Followed(_), _) => MemberStep::Realign(upstream.clone()),
+        (ObservedDataState::Followed(_), _) if facts.is_replica => {
+            MemberStep::Turn(upstream.clone())
+        }
+        (ObservedDataState::Led(_) | ObservedDataState::Followed(_), _) => {
+            MemberStep::Realign(upstream.clone())
+        }
     }
 }
 

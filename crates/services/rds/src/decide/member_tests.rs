@@ -2,23 +2,23 @@
 
 use super::*;
 
-fn lineage(epoch: u64) -> Lineage {
-    Lineage {
+fn lineage(epoch: u64) -> LogLineage {
+    LogLineage {
         resource_id: String::from("db-X"),
         epoch: Epoch(epoch),
     }
 }
 
-fn upstream(epoch: u64) -> UpstreamFacts {
-    UpstreamFacts {
+fn upstream(epoch: u64) -> UpstreamPrimary {
+    UpstreamPrimary {
         address: "127.0.1.1:5000".parse().unwrap(),
         lineage: lineage(epoch),
     }
 }
 
-fn leader() -> MemberFacts {
-    MemberFacts {
-        desired: Desired::Running,
+fn primary() -> MemberStepInputs {
+    MemberStepInputs {
+        desired: DesiredState::Running,
         leads: true,
         own: lineage(8),
         is_replica: false,
@@ -29,49 +29,49 @@ fn leader() -> MemberFacts {
         behind: false,
         resumes: false,
         upstream: None,
-        copy: CopyFacts::Led(lineage(8)),
-        engine: EngineFacts::Down,
+        copy: ObservedDataState::Led(lineage(8)),
+        engine: ObservedEngineState::Down,
         crashed: false,
         upgrades: false,
         lease_held: true,
     }
 }
 
-fn follower() -> MemberFacts {
-    MemberFacts {
+fn follower() -> MemberStepInputs {
+    MemberStepInputs {
         leads: false,
         upstream: Some(upstream(8)),
-        copy: CopyFacts::Followed(lineage(8)),
-        ..leader()
+        copy: ObservedDataState::Followed(lineage(8)),
+        ..primary()
     }
 }
 
 #[test]
 fn a_new_instance_is_initialized_once() {
-    let new = MemberFacts {
+    let new = MemberStepInputs {
         ever_served: false,
-        copy: CopyFacts::None,
-        ..leader()
+        copy: ObservedDataState::None,
+        ..primary()
     };
     assert_eq!(decide_member(&new), MemberStep::Initialize);
-    let lost = MemberFacts {
+    let lost = MemberStepInputs {
         ever_served: true,
         ..new
     };
     assert!(matches!(decide_member(&lost), MemberStep::Lost(_)));
-    let promised = MemberFacts {
+    let promised = MemberStepInputs {
         primary_down: true,
         failed: true,
         ..lost
     };
     assert!(matches!(decide_member(&promised), MemberStep::Wait(_)));
-    let mounted_again = MemberFacts {
-        copy: leader().copy,
+    let mounted_again = MemberStepInputs {
+        copy: primary().copy,
         ..promised
     };
     assert_eq!(decide_member(&mounted_again), MemberStep::Found);
     // A member that merely fails to start is also marked as failed, and must be started again.
-    let tried_again = MemberFacts {
+    let tried_again = MemberStepInputs {
         primary_down: false,
         ..mounted_again
     };
@@ -81,16 +81,16 @@ fn a_new_instance_is_initialized_once() {
 #[test]
 fn nothing_leads_without_a_lease() {
     for copy in [
-        CopyFacts::None,
-        CopyFacts::Led(lineage(8)),
-        CopyFacts::Followed(lineage(7)),
+        ObservedDataState::None,
+        ObservedDataState::Led(lineage(8)),
+        ObservedDataState::Followed(lineage(7)),
     ] {
         for ever_served in [false, true] {
-            let facts = MemberFacts {
+            let facts = MemberStepInputs {
                 lease_held: false,
                 copy: copy.clone(),
                 ever_served,
-                ..leader()
+                ..primary()
             };
             assert!(
                 matches!(decide_member(&facts), MemberStep::Wait(_)),
@@ -98,10 +98,10 @@ fn nothing_leads_without_a_lease() {
             );
         }
     }
-    let running = MemberFacts {
-        engine: EngineFacts::Follows,
+    let running = MemberStepInputs {
+        engine: ObservedEngineState::Follows,
         lease_held: false,
-        ..leader()
+        ..primary()
     };
     assert_ne!(decide_member(&running), MemberStep::Promote);
 }
@@ -109,18 +109,18 @@ fn nothing_leads_without_a_lease() {
 #[test]
 fn no_server_starts_on_data_that_is_being_upgraded() {
     for lease_held in [false, true] {
-        let facts = MemberFacts {
+        let facts = MemberStepInputs {
             upgrades: true,
             lease_held,
-            ..leader()
+            ..primary()
         };
         assert_eq!(decide_member(&facts), MemberStep::Upgrade);
-        let replaced = MemberFacts {
+        let replaced = MemberStepInputs {
             upgrades: true,
             ..follower()
         };
         assert_ne!(decide_member(&replaced), MemberStep::Upgrade);
-        let replica = MemberFacts {
+        let replica = MemberStepInputs {
             is_replica: true,
             ..replaced
         };
@@ -130,19 +130,19 @@ fn no_server_starts_on_data_that_is_being_upgraded() {
 
 #[test]
 fn a_crashed_engine_is_reported_when_the_standby_can_take_over_and_restarted_when_not() {
-    let crashed = MemberFacts {
+    let crashed = MemberStepInputs {
         crashed: true,
         in_sync: true,
-        ..leader()
+        ..primary()
     };
     assert_eq!(decide_member(&crashed), MemberStep::ReportDown);
-    let alone = MemberFacts {
+    let alone = MemberStepInputs {
         crashed: true,
         in_sync: false,
-        ..leader()
+        ..primary()
     };
     assert_eq!(decide_member(&alone), MemberStep::StartLeader);
-    let promised = MemberFacts {
+    let promised = MemberStepInputs {
         primary_down: true,
         ..crashed
     };
@@ -151,13 +151,13 @@ fn a_crashed_engine_is_reported_when_the_standby_can_take_over_and_restarted_whe
 
 #[test]
 fn a_promoted_follower_is_promoted_running_or_not() {
-    let facts = MemberFacts {
-        copy: CopyFacts::Followed(lineage(7)),
-        ..leader()
+    let facts = MemberStepInputs {
+        copy: ObservedDataState::Followed(lineage(7)),
+        ..primary()
     };
     assert_eq!(decide_member(&facts), MemberStep::StartFollower(None));
-    let running = MemberFacts {
-        engine: EngineFacts::Follows,
+    let running = MemberStepInputs {
+        engine: ObservedEngineState::Follows,
         ..facts
     };
     assert_eq!(decide_member(&running), MemberStep::Promote);
@@ -165,29 +165,29 @@ fn a_promoted_follower_is_promoted_running_or_not() {
 
 #[test]
 fn a_demoted_leader_stops_then_realigns_then_follows() {
-    let mut facts = MemberFacts {
-        copy: CopyFacts::Led(lineage(7)),
-        engine: EngineFacts::Leads,
+    let mut facts = MemberStepInputs {
+        copy: ObservedDataState::Led(lineage(7)),
+        engine: ObservedEngineState::Leads,
         ..follower()
     };
     assert_eq!(decide_member(&facts), MemberStep::Stop);
-    facts.engine = EngineFacts::Down;
+    facts.engine = ObservedEngineState::Down;
     assert_eq!(decide_member(&facts), MemberStep::Realign(upstream(8)));
-    facts.copy = CopyFacts::Followed(lineage(8));
+    facts.copy = ObservedDataState::Followed(lineage(8));
     assert_eq!(
         decide_member(&facts),
         MemberStep::StartFollower(Some(upstream(8)))
     );
-    facts.engine = EngineFacts::Follows;
+    facts.engine = ObservedEngineState::Follows;
     assert_eq!(decide_member(&facts), MemberStep::Supervise);
 }
 
 #[test]
 fn a_demoted_leader_stops_also_while_nobody_serves_yet() {
-    let facts = MemberFacts {
+    let facts = MemberStepInputs {
         upstream: None,
-        copy: CopyFacts::Led(lineage(7)),
-        engine: EngineFacts::Leads,
+        copy: ObservedDataState::Led(lineage(7)),
+        engine: ObservedEngineState::Leads,
         ..follower()
     };
     assert_eq!(decide_member(&facts), MemberStep::Stop);
@@ -195,9 +195,9 @@ fn a_demoted_leader_stops_also_while_nobody_serves_yet() {
 
 #[test]
 fn a_follower_of_an_older_lineage_realigns() {
-    for engine in [EngineFacts::Down, EngineFacts::Follows] {
-        let facts = MemberFacts {
-            copy: CopyFacts::Followed(lineage(7)),
+    for engine in [ObservedEngineState::Down, ObservedEngineState::Follows] {
+        let facts = MemberStepInputs {
+            copy: ObservedDataState::Followed(lineage(7)),
             engine,
             ..follower()
         };
@@ -208,8 +208,8 @@ fn a_follower_of_an_older_lineage_realigns() {
 #[test]
 fn a_copy_that_led_never_starts_as_follower_without_realigning() {
     for epoch in 1..9 {
-        let facts = MemberFacts {
-            copy: CopyFacts::Led(lineage(epoch)),
+        let facts = MemberStepInputs {
+            copy: ObservedDataState::Led(lineage(epoch)),
             ..follower()
         };
         assert_eq!(
@@ -222,30 +222,30 @@ fn a_copy_that_led_never_starts_as_follower_without_realigning() {
 
 #[test]
 fn a_stopped_instance_keeps_its_copy_and_a_deleted_one_does_not() {
-    let stopped = MemberFacts {
-        desired: Desired::Stopped,
-        engine: EngineFacts::Leads,
-        ..leader()
+    let stopped = MemberStepInputs {
+        desired: DesiredState::Stopped,
+        engine: ObservedEngineState::Leads,
+        ..primary()
     };
     assert_eq!(decide_member(&stopped), MemberStep::Stop);
-    let down = MemberFacts {
-        engine: EngineFacts::Down,
+    let down = MemberStepInputs {
+        engine: ObservedEngineState::Down,
         ..stopped
     };
     assert!(matches!(decide_member(&down), MemberStep::Wait(_)));
-    let deleted = MemberFacts {
-        desired: Desired::Deleted,
-        ..leader()
+    let deleted = MemberStepInputs {
+        desired: DesiredState::Deleted,
+        ..primary()
     };
     assert_eq!(decide_member(&deleted), MemberStep::Remove);
 }
 
 #[test]
 fn a_replica_turns_to_its_sources_new_primary_with_the_copy_that_it_has() {
-    for engine in [EngineFacts::Down, EngineFacts::Follows] {
-        let facts = MemberFacts {
+    for engine in [ObservedEngineState::Down, ObservedEngineState::Follows] {
+        let facts = MemberStepInputs {
             is_replica: true,
-            copy: CopyFacts::Followed(lineage(7)),
+            copy: ObservedDataState::Followed(lineage(7)),
             engine,
             ..follower()
         };
@@ -256,16 +256,20 @@ fn a_replica_turns_to_its_sources_new_primary_with_the_copy_that_it_has() {
 #[test]
 fn a_followers_copy_is_removed_only_with_its_instance() {
     let copies = [
-        CopyFacts::None,
-        CopyFacts::Outdated,
-        CopyFacts::Led(lineage(7)),
-        CopyFacts::Followed(lineage(7)),
-        CopyFacts::Followed(lineage(8)),
+        ObservedDataState::None,
+        ObservedDataState::Outdated,
+        ObservedDataState::Led(lineage(7)),
+        ObservedDataState::Followed(lineage(7)),
+        ObservedDataState::Followed(lineage(8)),
     ];
     for copy in copies {
-        for engine in [EngineFacts::Down, EngineFacts::Leads, EngineFacts::Follows] {
+        for engine in [
+            ObservedEngineState::Down,
+            ObservedEngineState::Leads,
+            ObservedEngineState::Follows,
+        ] {
             for (is_replica, upstream) in [(true, None), (false, None), (true, Some(upstream(8)))] {
-                let facts = MemberFacts {
+                let facts = MemberStepInputs {
                     is_replica,
                     upstream,
                     copy: copy.clone(),
@@ -280,19 +284,22 @@ fn a_followers_copy_is_removed_only_with_its_instance() {
 
 #[test]
 fn a_copy_that_is_behind_neither_leads_nor_is_rewound() {
-    for copy in [CopyFacts::Led(lineage(8)), CopyFacts::Followed(lineage(7))] {
+    for copy in [
+        ObservedDataState::Led(lineage(8)),
+        ObservedDataState::Followed(lineage(7)),
+    ] {
         let step = |facts| {
-            decide_member(&MemberFacts {
+            decide_member(&MemberStepInputs {
                 behind: true,
                 copy: copy.clone(),
                 ..facts
             })
         };
-        assert_eq!(step(leader()), MemberStep::Lost(BEHIND));
+        assert_eq!(step(primary()), MemberStep::Lost(BEHIND));
         assert!(matches!(
-            step(MemberFacts {
+            step(MemberStepInputs {
                 in_sync: true,
-                ..leader()
+                ..primary()
             }),
             MemberStep::Wait(_)
         ));

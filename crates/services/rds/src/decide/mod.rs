@@ -3,22 +3,22 @@
 //! Owns who becomes primary, where members go, what a member does next, and which status follows. Must not do
 //! any of it: `controller` and `agent` do, and decide nothing.
 
-pub mod backlog;
+pub mod apply_backlog;
 pub mod backup;
-pub mod disk;
+pub mod disk_reserve;
 pub mod failover;
-pub mod hang;
-pub(crate) mod key_lock;
+pub mod hang_detection;
+pub(crate) mod kms_key_lock;
 pub mod lifecycle;
 pub mod member;
-pub mod patch;
+pub mod minor_upgrade;
 pub mod placement;
-pub mod renewal;
-pub mod second;
-pub mod shortfall;
+pub mod recovery_shortfall;
+pub mod replication_stream;
+pub mod rolling_restart;
+pub mod second_standby;
 pub mod storage;
-pub mod stream;
-pub mod sync;
-pub mod temporary;
-pub mod trial;
+pub mod sync_replication;
+pub mod temp_file_quota;
+pub mod trial_restore;
 pub mod upgrade;

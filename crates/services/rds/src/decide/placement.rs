@@ -4,7 +4,7 @@ use quorate_base::{NodeId, ZoneName};
 
 /// A node that could hold a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NodeFacts {
+pub struct PlacementCandidate {
     /// The id of the candidate node.
     pub node: NodeId,
     /// Whether the node renews its session, and is not being decommissioned.
@@ -19,7 +19,7 @@ pub struct NodeFacts {
 /// the one with the fewest members, and of those the first by name.
 #[must_use]
 pub fn decide_placement(
-    nodes: &[NodeFacts],
+    nodes: &[PlacementCandidate],
     zone: Option<&ZoneName>,
     avoid: &[ZoneName],
 ) -> Option<NodeId> {
@@ -40,9 +40,9 @@ mod tests {
         format!("us-east-1{letter}").parse().unwrap()
     }
 
-    fn nodes() -> Vec<NodeFacts> {
+    fn nodes() -> Vec<PlacementCandidate> {
         ['a', 'b', 'c']
-            .map(|letter| NodeFacts {
+            .map(|letter| PlacementCandidate {
                 node: zone(letter).node(1),
                 alive: true,
                 has_engine: true,

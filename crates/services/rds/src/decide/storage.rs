@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use quorate_base::UnixMillis;
 
-use crate::model::{DataReport, Desired, Instance, Status, StorageState};
+use crate::model::{DesiredState, Instance, InstanceStatus, StorageState, StorageUsageReport};
 
 /// The minimum step of storage autoscaling, in gibibytes.
 const GROWTH_GIB_MIN: u32 = 10;
@@ -23,19 +23,19 @@ const AMPLE_PERCENT: u64 = 12;
 
 /// An instance's allocated storage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Allocation {
+pub struct StorageAllocation {
     /// The instance's `AllocatedStorage`, in GiB.
     pub gib: u32,
     /// The bytes that count as one GiB of `AllocatedStorage`. A smaller value lets a test fill an instance.
     pub gib_bytes: u64,
 }
 
-impl Allocation {
+impl StorageAllocation {
     /// The allocated storage that an instance's settings give it.
     #[must_use]
-    pub fn of(instance: &Instance, gib_bytes: u64) -> Allocation {
+    pub fn of(instance: &Instance, gib_bytes: u64) -> StorageAllocation {
         let gib = instance.settings.allocated_storage_gib;
-        Allocation { gib, gib_bytes }
+        StorageAllocation { gib, gib_bytes }
     }
 
     fn bytes(self) -> u64 {
@@ -83,17 +83,17 @@ pub fn growth_min(gib: u32) -> u32 {
 
 /// The timing rules of storage autoscaling.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct GrowthRules {
+pub struct StorageAutoscalingRules {
     /// How long storage must be low before it grows.
     pub after_ms: u64,
     /// The cooldown between a storage increase, automatic or requested, and the next automatic one.
     pub apart_ms: u64,
 }
 
-impl Default for GrowthRules {
+impl Default for StorageAutoscalingRules {
     /// Storage grows after five minutes of low space, and at most every six hours.
-    fn default() -> GrowthRules {
-        GrowthRules {
+    fn default() -> StorageAutoscalingRules {
+        StorageAutoscalingRules {
             after_ms: 300_000,
             apart_ms: 21_600_000,
         }
@@ -123,17 +123,19 @@ pub enum StorageStep {
 #[must_use]
 pub fn decide_storage(
     instance: &Instance,
-    data: DataReport,
+    data: StorageUsageReport,
     gib_bytes: u64,
-    rules: GrowthRules,
+    rules: StorageAutoscalingRules,
     now: UnixMillis,
 ) -> Option<StorageStep> {
-    let is_up = matches!(instance.status, Status::Available | Status::StorageFull)
-        && instance.desired == Desired::Running
+    let is_up = matches!(
+        instance.status,
+        InstanceStatus::Available | InstanceStatus::StorageFull
+    ) && instance.desired == DesiredState::Running
         && instance.topology.is_serving();
     let data_bytes = data.bytes.filter(|_| is_up)?;
     let storage = &instance.storage;
-    let allocation = Allocation::of(instance, gib_bytes);
+    let allocation = StorageAllocation::of(instance, gib_bytes);
     if !storage.is_limit {
         let size = if allocation.is_used_up(data_bytes, true) {
             allocation.fitting(data_bytes).max(allocation.grown_by(0))
@@ -172,11 +174,11 @@ pub fn decide_storage(
 /// Decides the new size when low storage autoscales. As at AWS, it does not grow if the minimum step would reach the maximum
 /// threshold. It grows to the threshold if the following step would reach it.
 fn decide_growth(
-    allocation: Allocation,
+    allocation: StorageAllocation,
     most: u32,
-    data: DataReport,
+    data: StorageUsageReport,
     storage: &StorageState,
-    rules: GrowthRules,
+    rules: StorageAutoscalingRules,
     now: UnixMillis,
 ) -> StorageStep {
     if storage
@@ -194,7 +196,7 @@ fn decide_growth(
     }
     let by_then = data.bytes.unwrap_or_default() + data.grown_bytes * PREDICTED_HOURS;
     let needed = by_then.div_ceil(allocation.gib_bytes);
-    let grown = Allocation {
+    let grown = StorageAllocation {
         gib: least.max(u32::try_from(needed).unwrap_or(u32::MAX)),
         ..allocation
     };
@@ -204,11 +206,11 @@ fn decide_growth(
 
 /// Samples of the data's size over the last hour.
 #[derive(Debug, Default)]
-pub struct LastHour {
+pub struct DataSizeHistory {
     figures: VecDeque<(Instant, u64)>,
 }
 
-impl LastHour {
+impl DataSizeHistory {
     /// Records a sample of the data's size, and returns the growth over the known part of the last hour.
     pub fn take(&mut self, now: Instant, bytes: u64) -> u64 {
         while self

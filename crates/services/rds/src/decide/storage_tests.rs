@@ -12,8 +12,8 @@ fn ago(ms: u64) -> UnixMillis {
     UnixMillis(NOW.0 - ms)
 }
 
-fn allocation(gib: u32) -> Allocation {
-    Allocation {
+fn allocation(gib: u32) -> StorageAllocation {
+    StorageAllocation {
         gib,
         gib_bytes: GIB,
     }
@@ -35,14 +35,14 @@ fn low_for(ms: u64) -> StorageState {
 }
 
 fn decide(instance: &Instance, bytes: u64, grown_bytes: u64) -> Option<StorageStep> {
-    let data = DataReport {
+    let data = StorageUsageReport {
         bytes: Some(bytes),
         log_bytes: None,
         free_bytes: None,
         grown_bytes,
-        ..DataReport::default()
+        ..StorageUsageReport::default()
     };
-    decide_storage(instance, data, GIB, GrowthRules::default(), NOW)
+    decide_storage(instance, data, GIB, StorageAutoscalingRules::default(), NOW)
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn a_limit_begins_above_what_an_instance_holds() {
         assert!(!allocation(size).is_low(bytes, false), "{size}");
     }
     let stopped = Instance {
-        status: Status::Stopped,
+        status: InstanceStatus::Stopped,
         ..old
     };
     assert_eq!(
@@ -151,7 +151,7 @@ fn no_growth_reaches_the_threshold_but_the_last_one() {
 
 #[test]
 fn the_last_hour_reports_how_much_came() {
-    let mut hour = LastHour::default();
+    let mut hour = DataSizeHistory::default();
     let began = Instant::now();
     let minutes = |minutes: u64| began + Duration::from_secs(minutes * 60);
     assert_eq!(hour.take(minutes(0), 100), 0);
@@ -172,12 +172,12 @@ fn logs_that_an_earlier_version_kept_do_not_stop_the_writes() {
     };
     let old = instance(None, state);
     for (table_gib, log_gib, size) in [(10, 1, 20), (10, 15, 29), (20, 1, 20)] {
-        let data = DataReport {
+        let data = StorageUsageReport {
             bytes: Some(table_gib * GIB),
             log_bytes: Some(log_gib * GIB),
-            ..DataReport::default()
+            ..StorageUsageReport::default()
         };
-        let step = decide_storage(&old, data, GIB, GrowthRules::default(), NOW);
+        let step = decide_storage(&old, data, GIB, StorageAutoscalingRules::default(), NOW);
         assert_eq!(step, Some(StorageStep::CountLogs(size)));
     }
 }

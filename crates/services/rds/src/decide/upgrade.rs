@@ -3,11 +3,13 @@
 //! PostgreSQL replicas cannot read another major version's log. They are upgraded with their source, by recopying its upgraded
 //! data. MySQL and MariaDB replicas can follow a source of the same or an earlier version, so they are upgraded first.
 
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 
 use crate::model::SnapshotStatus;
 use crate::model::{Instance, MajorUpgrade, UpgradeStage};
-use crate::offerings::{Program, family_of, major_of, program_version, series_of, version_key};
+use crate::offerings::{
+    EngineProgram, family_of, major_of, program_version, series_of, version_key,
+};
 
 /// The next step of a DB instance's major version upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,7 +43,7 @@ pub fn decide_upgrade(
 
 /// The next step of a PostgreSQL replica whose source is upgraded.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ReplicaStep {
+pub enum ReplicaUpgradeStep {
     /// The read replica joins its source's major version upgrade: it gets the new version as soon as the source has it.
     Join(MajorUpgrade),
     /// The read replica drops its own pending upgrade, because its source keeps its version.
@@ -58,7 +60,7 @@ pub fn can_follow(replica: &Instance, source: &Instance) -> bool {
 /// Decides whether a PostgreSQL replica joins its source's major upgrade, or drops its own upgrade because it can still follow the
 /// source.
 #[must_use]
-pub fn decide_replica(replica: &Instance, source: &Instance) -> Option<ReplicaStep> {
+pub fn decide_replica(replica: &Instance, source: &Instance) -> Option<ReplicaUpgradeStep> {
     if !replica.program().traits().replicates_pages {
         return None;
     }
@@ -68,7 +70,10 @@ pub fn decide_replica(replica: &Instance, source: &Instance) -> Option<ReplicaSt
     let next = match changing {
         Some(upgrade) => upgrade.clone(),
         None if can_follow(replica, source) => {
-            return replica.upgrade.is_some().then_some(ReplicaStep::Stay);
+            return replica
+                .upgrade
+                .is_some()
+                .then_some(ReplicaUpgradeStep::Stay);
         }
         None => MajorUpgrade::new(
             settings.engine_version.clone(),
@@ -86,7 +91,7 @@ pub fn decide_replica(replica: &Instance, source: &Instance) -> Option<ReplicaSt
     } else {
         next.parameter_group
     };
-    Some(ReplicaStep::Join(MajorUpgrade {
+    Some(ReplicaUpgradeStep::Join(MajorUpgrade {
         stage: UpgradeStage::Changing,
         parameter_group,
         ..next
@@ -101,10 +106,10 @@ pub fn default_group(engine: &str, version: &str) -> String {
 
 /// The instance's direct read replicas that could no longer replicate from it after an upgrade to `to`.
 pub fn replicas_behind<'i>(
-    replicas: impl Iterator<Item = &'i Stored<Instance>>,
+    replicas: impl Iterator<Item = &'i StoredRecord<Instance>>,
     to: &str,
 ) -> Vec<&'i str> {
-    let program = Program::of_version(to);
+    let program = EngineProgram::of_version(to);
     let series = |version: &str| version_key(&series_of(program, program_version(version)));
     let behind = replicas.filter(|replica| {
         !program.traits().replicates_pages
@@ -191,7 +196,7 @@ mod tests {
             "it is checked first"
         );
         source.upgrade.as_mut().unwrap().stage = UpgradeStage::Changing;
-        let Some(ReplicaStep::Join(joined)) = decide_replica(&replica, &source) else {
+        let Some(ReplicaUpgradeStep::Join(joined)) = decide_replica(&replica, &source) else {
             panic!("it joins");
         };
         let stage = UpgradeStage::Changing;
@@ -209,7 +214,10 @@ mod tests {
             upgrade: None,
             ..source.clone()
         };
-        assert_eq!(decide_replica(&replica, &failed), Some(ReplicaStep::Stay));
+        assert_eq!(
+            decide_replica(&replica, &failed),
+            Some(ReplicaUpgradeStep::Stay)
+        );
         source.upgrade = None;
         source.settings.engine_version = String::from("16.9");
         assert!(!can_follow(&replica, &source));
@@ -222,7 +230,7 @@ mod tests {
         replica.settings.parameter_group = String::from("own15");
         let joined = decide_replica(&replica, &source);
         let group = match &joined {
-            Some(ReplicaStep::Join(upgrade)) => upgrade.parameter_group.as_str(),
+            Some(ReplicaUpgradeStep::Join(upgrade)) => upgrade.parameter_group.as_str(),
             _ => "none",
         };
         assert_eq!(group, "own16");
@@ -238,7 +246,7 @@ mod tests {
             record.settings.engine_version = version.to_owned();
             let id = id.to_owned();
             let revision = quorate_base::Revision::default();
-            Stored {
+            StoredRecord {
                 id,
                 revision,
                 record,

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use quorate_base::UnixMillis;
-use quorate_control::{CatalogError, Controller, Plan, Roster, Stored, Txn, View, key_of};
+use quorate_control::{
+    CatalogError, Controller, NodeRoster, PlannedChange, StoredRecord, Txn, View, key_of,
+};
 
-use super::align::align;
-use super::{GlobalCluster, Transition, begin_rebuild, member_of, write};
+use super::cluster_role::align;
+use super::{GlobalCluster, GlobalPrimaryChange, begin_rebuild, member_of, write};
 use crate::clusters::model::{Cluster, ClusterStatus};
 use crate::events::ResourceOwner;
 
@@ -20,7 +22,11 @@ pub struct GlobalController {
 }
 
 impl Controller for GlobalController {
-    fn plans(&mut self, view: &View, _roster: Roster) -> Result<Vec<Plan>, CatalogError> {
+    fn plans(
+        &mut self,
+        view: &View,
+        _roster: NodeRoster,
+    ) -> Result<Vec<PlannedChange>, CatalogError> {
         let mut plans = Vec::new();
         self.has_members = false;
         for global in view.list::<GlobalCluster>()? {
@@ -30,7 +36,7 @@ impl Controller for GlobalController {
             self.has_members = true;
             let txn = self.decide(view, &global, &cluster, UnixMillis::now())?;
             if !txn.is_empty() {
-                plans.push(Plan {
+                plans.push(PlannedChange {
                     txn: txn.require(&global),
                     what: format!(
                         "global cluster {}: {} is reconciled",
@@ -63,8 +69,8 @@ impl GlobalController {
     fn decide(
         &self,
         view: &View,
-        global: &Stored<GlobalCluster>,
-        cluster: &Stored<Cluster>,
+        global: &StoredRecord<GlobalCluster>,
+        cluster: &StoredRecord<Cluster>,
         now: UnixMillis,
     ) -> Result<Txn, CatalogError> {
         let is_home = global.record.home == self.owner.region;
@@ -105,19 +111,20 @@ pub(super) fn decide_cancellation(
     now: UnixMillis,
 ) -> Option<&'static str> {
     match global.transition.as_ref()? {
-        Transition::CatchingUp { to, .. } | Transition::Demoting { to, .. }
+        GlobalPrimaryChange::CatchingUp { to, .. } | GlobalPrimaryChange::Demoting { to, .. }
             if !global.members.contains_key(to) =>
         {
             Some("its target has left the global cluster")
         }
-        Transition::CatchingUp { deadline, .. } | Transition::Demoting { deadline, .. }
+        GlobalPrimaryChange::CatchingUp { deadline, .. }
+        | GlobalPrimaryChange::Demoting { deadline, .. }
             if now >= *deadline =>
         {
             Some("its target did not catch up in time")
         }
         // The primary cluster's writer changed during the switchover. The new writer may report its log position before it has
         // replayed all of its log, so that position cannot be trusted.
-        Transition::Demoting { epoch, .. } if *epoch != primary.epoch => {
+        GlobalPrimaryChange::Demoting { epoch, .. } if *epoch != primary.epoch => {
             Some("the primary lost its writer")
         }
         _ => None,

@@ -6,16 +6,16 @@
 //!
 //! Must not know how a log travels: secondaries are replica clusters, which `regions` connects.
 
-mod align;
+mod cluster_role;
 mod controller;
-mod copies;
 mod rebuild;
 mod record;
+mod record_sync;
 #[cfg(test)]
 mod tests;
 
-pub use align::{leave, member_of, write};
+pub use cluster_role::{leave, member_of, write};
 pub use controller::GlobalController;
-pub use copies::Copies;
 pub use rebuild::{begin_rebuild, rebuilt, replace_volume};
-pub use record::{GlobalCluster, GlobalMember, Transition};
+pub use record::{GlobalCluster, GlobalClusterMember, GlobalPrimaryChange};
+pub use record_sync::GlobalClusterSync;

@@ -1,29 +1,30 @@
 //! A secondary that cannot follow gets a new volume. It keeps the old one until the primary's snapshot is in this region's archive.
 
 use quorate_base::{Epoch, UnixMillis};
-use quorate_control::{CatalogError, Stored, Txn, View};
+use quorate_control::{CatalogError, StoredRecord, Txn, View};
 
 use super::GlobalCluster;
 use crate::clusters::model::{
-    Cluster, ClusterFollowing, ClusterRestore, ClusterSnapshot, ClusterStatus, ClusterUpgrades,
-    MemberName, Membership, Rebuild, RestoreSource, Volume,
+    Cluster, ClusterRestore, ClusterSnapshot, ClusterStatus, ClusterUpgrades,
+    CrossRegionClusterSource, GlobalMembership, MemberNameRecord, RestoreSource, SecondaryRebuild,
+    VolumeRecord,
 };
-use crate::clusters::records;
+use crate::clusters::transitions;
 use crate::events::{ResourceOwner, cluster_event};
-use crate::model::{Contact, EventCategory, SnapshotStatus, resource_id};
+use crate::model::{EventCategory, SnapshotStatus, SourceRegionContact, resource_id};
 use crate::proxies::Proxy;
 
 /// Starts rebuilding a secondary on a new volume. `keeps_data` asks for a snapshot of the old volume.
 pub fn begin_rebuild(
     owner: &ResourceOwner,
     global: &GlobalCluster,
-    stored: &Stored<Cluster>,
+    stored: &StoredRecord<Cluster>,
     why: &str,
     keeps_data: bool,
 ) -> Txn {
     let now = UnixMillis::now();
     let time = now.to_string()[..19].replace(['T', ':'], "-");
-    let rebuild = Rebuild {
+    let rebuild = SecondaryRebuild {
         resource_id: resource_id("cluster"),
         source: global.home.clone(),
         history: global.history.clone(),
@@ -32,10 +33,10 @@ pub fn begin_rebuild(
     };
     let mut txn = Txn::new().insert(
         &rebuild.resource_id,
-        &ClusterFollowing {
+        &CrossRegionClusterSource {
             region: global.home.clone(),
             source: stored.record.clone(),
-            contact: Contact::Pending,
+            contact: SourceRegionContact::Pending,
         },
     );
     let mut message = format!(
@@ -52,7 +53,7 @@ pub fn begin_rebuild(
         own.is_streaming = false;
     }
     let (id, event) = cluster_event(now, owner, &stored.id, &message, EventCategory::Failure);
-    records::change_in(txn, stored, &next).put(&id, &event)
+    transitions::change_in(txn, stored, &next).put(&id, &event)
 }
 
 /// The record of a global cluster's secondary with a new, empty volume, which awaits a snapshot of the primary. None unless the
@@ -63,7 +64,7 @@ pub fn rebuilt(old: &Cluster, now: UnixMillis) -> Option<Cluster> {
     // The page size and the protection group size are zero until they are filled in from the snapshot.
     let restore = ClusterRestore {
         from: RestoreSource::Snapshot {
-            id: ClusterFollowing::seed(&rebuild.resource_id),
+            id: CrossRegionClusterSource::seed(&rebuild.resource_id),
             image: None,
         },
         holds_files: true,
@@ -75,7 +76,7 @@ pub fn rebuilt(old: &Cluster, now: UnixMillis) -> Option<Cluster> {
     let mut cluster = Cluster {
         resource_id: rebuild.resource_id,
         first_resource_id: Some(old.public_id().to_owned()),
-        global: Some(Membership {
+        global: Some(GlobalMembership {
             history: rebuild.history,
             copied_at: rebuild.since,
             demotion: None,
@@ -110,7 +111,7 @@ pub fn rebuilt(old: &Cluster, now: UnixMillis) -> Option<Cluster> {
 /// rebuild must wait.
 pub fn replace_volume(
     view: &View,
-    old: &Stored<Cluster>,
+    old: &StoredRecord<Cluster>,
     next: &Cluster,
 ) -> Result<Option<Txn>, CatalogError> {
     let old_id = &old.record.resource_id;
@@ -134,7 +135,7 @@ pub fn replace_volume(
         if let Some(own) = abandoned.global.as_mut().filter(|_| !old.record.created) {
             own.copied_at = UnixMillis::now();
         }
-        return Ok(Some(records::change(old, &abandoned)));
+        return Ok(Some(transitions::change(old, &abandoned)));
     }
     let restores_it = |it: &Cluster| {
         it.status == ClusterStatus::Creating
@@ -154,13 +155,13 @@ pub fn replace_volume(
     for name in next.members.keys() {
         txn = txn.put(
             name,
-            &MemberName {
+            &MemberNameRecord {
                 cluster: next.resource_id.clone(),
             },
         );
     }
     let txn = Proxy::retarget(view, txn, old_id, &next.resource_id)?;
     Ok(Some(
-        records::change_in(txn, old, next).discard::<Volume>(old_id),
+        transitions::change_in(txn, old, next).discard::<VolumeRecord>(old_id),
     ))
 }

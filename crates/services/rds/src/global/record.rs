@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use quorate_base::{AccountId, Epoch, RegionName, UnixMillis};
-use quorate_control::{CatalogError, Record, Stored, View};
-use quorate_engines::Position;
+use quorate_control::{CatalogError, Record, StoredRecord, View};
+use quorate_engines::CutoverLogPosition;
 use serde::{Deserialize, Serialize};
 
-use crate::clusters::model::Lineage;
+use crate::clusters::model::WriteLineage;
 use crate::model::Tag;
 
 /// An Aurora global cluster. Id in the catalog: `GlobalClusterResourceId`.
@@ -25,16 +25,16 @@ pub struct GlobalCluster {
     pub tags: Vec<Tag>,
     /// The region of the primary cluster, which owns this record.
     pub home: RegionName,
-    pub history: Lineage,
+    pub history: WriteLineage,
     /// Counts the changes of the primary's region (`home`). So a former primary region that is restored from a backup cannot
     /// overrule a later one.
     pub term: u64,
     /// Counts all changes of this global cluster's record.
     pub version: u64,
-    pub members: BTreeMap<RegionName, GlobalMember>,
-    pub transition: Option<Transition>,
+    pub members: BTreeMap<RegionName, GlobalClusterMember>,
+    pub transition: Option<GlobalPrimaryChange>,
     /// The position in the former primary's log at which the last failover diverged from it.
-    pub fork: Option<Position>,
+    pub fork: Option<CutoverLogPosition>,
     /// The last event message that all member clusters of the global cluster emit, with the version of this record that added it.
     pub news: Option<(u64, String)>,
     /// Whether this is a tombstone. Without one, a region that was down would resurrect the record.
@@ -43,7 +43,7 @@ pub struct GlobalCluster {
 
 /// A member cluster of a global cluster, as its own region reports it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GlobalMember {
+pub struct GlobalClusterMember {
     /// The member cluster's `DBClusterIdentifier`.
     pub name: String,
     /// When the cluster was added to the global cluster. The cluster's own record is written just afterwards.
@@ -57,7 +57,7 @@ pub struct GlobalMember {
 /// A change of primary under way. A switchover is canceled at its `deadline`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the variants explain their fields")]
-pub enum Transition {
+pub enum GlobalPrimaryChange {
     /// The first stage of a global switchover: the primary cluster keeps accepting writes until the target region `to` has nearly
     /// caught up.
     CatchingUp {
@@ -81,7 +81,7 @@ impl GlobalCluster {
         view: &View,
         here: &RegionName,
         name: &str,
-    ) -> Result<Option<Stored<GlobalCluster>>, CatalogError> {
+    ) -> Result<Option<StoredRecord<GlobalCluster>>, CatalogError> {
         let name = name
             .rsplit_once(":global-cluster:")
             .map_or(name, |(_, name)| name);
@@ -110,7 +110,7 @@ impl GlobalCluster {
         match self.transition {
             _ if self.is_deleted => "deleting",
             None => "available",
-            Some(Transition::Promoting {
+            Some(GlobalPrimaryChange::Promoting {
                 is_failover: true, ..
             }) => "failing-over",
             Some(_) => "switching-over",
@@ -118,7 +118,7 @@ impl GlobalCluster {
     }
 
     /// The rank that resolves conflicts between two regions' copies of the record: the higher one wins.
-    pub(crate) fn rank(&self) -> (&Lineage, u64, u64) {
+    pub(crate) fn rank(&self) -> (&WriteLineage, u64, u64) {
         (&self.history, self.term, self.version)
     }
 
@@ -146,7 +146,7 @@ impl GlobalCluster {
 
     /// Makes `to` the primary region in a switchover, and begins its promotion.
     pub fn hand_over(&mut self, to: &RegionName) {
-        self.transition = Some(Transition::Promoting {
+        self.transition = Some(GlobalPrimaryChange::Promoting {
             from: self.move_home(to),
             is_failover: false,
         });
@@ -155,12 +155,12 @@ impl GlobalCluster {
     /// Fails over to `to`, which begins a new history of writes. This is the only change that needs no consent of the current
     /// primary's region.
     pub fn fail_over(&mut self, to: &RegionName, now: UnixMillis) {
-        self.history = Lineage {
+        self.history = WriteLineage {
             since: now.max(UnixMillis(self.history.since.0 + 1)),
             region: to.clone(),
         };
         self.fork = None;
-        self.transition = Some(Transition::Promoting {
+        self.transition = Some(GlobalPrimaryChange::Promoting {
             from: self.move_home(to),
             is_failover: true,
         });

@@ -3,35 +3,35 @@
 use std::collections::BTreeSet;
 
 use quorate_base::{RegionName, UnixMillis};
-use quorate_engines::Position;
+use quorate_engines::CutoverLogPosition;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::align::decide_role;
+use super::cluster_role::decide_role;
 use super::controller::decide_cancellation;
 use super::*;
 use crate::clusters::fixture;
-use crate::clusters::model::{Cluster, Demotion, Lineage, Membership};
-use crate::clusters::records::endpoints;
+use crate::clusters::model::{Cluster, GlobalMembership, WriteLineage, WriterDemotion};
+use crate::clusters::transitions::endpoints;
 
 const DEADLINE: UnixMillis = UnixMillis(1_000);
 
 /// A simulated region. Its engine takes on the role in its record only when the test calls `run_agent`.
-struct Site {
+struct SimulatedRegion {
     name: RegionName,
     global: GlobalCluster,
     cluster: Cluster,
     takes_writes: bool,
 }
 
-fn sites() -> [Site; 3] {
+fn sites() -> [SimulatedRegion; 3] {
     let names: [RegionName; 3] =
         ["us-east-1", "eu-west-1", "ap-northeast-2"].map(|name| name.parse().unwrap());
-    let history = Lineage {
+    let history = WriteLineage {
         since: UnixMillis(0),
         region: names[0].clone(),
     };
-    let member = GlobalMember {
+    let member = GlobalClusterMember {
         name: "shop".into(),
         joined_at: UnixMillis(0),
         gateways: vec![fixture::address(99)],
@@ -56,7 +56,7 @@ fn sites() -> [Site; 3] {
         news: None,
         is_deleted: false,
     };
-    let own = Membership {
+    let own = GlobalMembership {
         global: "id".into(),
         name: "world".into(),
         history,
@@ -71,7 +71,7 @@ fn sites() -> [Site; 3] {
         global: Some(own),
         ..fixture::cluster(1)
     };
-    names.map(|name| Site {
+    names.map(|name| SimulatedRegion {
         cluster: decide_role(&global, &name, &cluster),
         global: global.clone(),
         takes_writes: name == global.home,
@@ -79,7 +79,7 @@ fn sites() -> [Site; 3] {
     })
 }
 
-impl Site {
+impl SimulatedRegion {
     fn adopt(&mut self, global: &GlobalCluster) {
         if global.rank() > self.global.rank() {
             self.global = global.clone();
@@ -93,7 +93,7 @@ impl Site {
         self.adopt(&next);
     }
 
-    fn history(&self) -> &Lineage {
+    fn history(&self) -> &WriteLineage {
         &self.cluster.global.as_ref().unwrap().history
     }
 
@@ -102,7 +102,7 @@ impl Site {
         self.cluster.replicates.take_if(|source| source.promoted);
         let own = self.cluster.global.as_mut().unwrap();
         if let Some(demotion) = &mut own.demotion {
-            *demotion = Demotion::At(Position::default());
+            *demotion = WriterDemotion::At(CutoverLogPosition::default());
         }
         // Simulate a secondary's rebuild, after which its volume shares the primary's history of writes.
         own.history = self.global.history.clone();
@@ -115,18 +115,19 @@ impl Site {
         let epoch = self.cluster.epoch;
         match self.global.transition.clone() {
             None => self.edit(|it| {
-                it.transition = Some(Transition::Demoting {
+                it.transition = Some(GlobalPrimaryChange::Demoting {
                     to: ready.clone(),
                     deadline: DEADLINE,
                     epoch,
                 })
             }),
-            Some(Transition::Demoting { to, .. })
-                if to == *ready && matches!(self.cluster.demotion(), Some(Demotion::At(_))) =>
+            Some(GlobalPrimaryChange::Demoting { to, .. })
+                if to == *ready
+                    && matches!(self.cluster.demotion(), Some(WriterDemotion::At(_))) =>
             {
                 self.edit(|it| it.hand_over(&to))
             }
-            Some(Transition::Promoting { .. }) if self.cluster.replicates.is_none() => {
+            Some(GlobalPrimaryChange::Promoting { .. }) if self.cluster.replicates.is_none() => {
                 self.edit(|it| it.transition = None)
             }
             _ => {}
@@ -195,7 +196,7 @@ fn a_history_never_has_two_writers_and_gossip_leaves_exactly_one() {
 
 #[test]
 fn the_writer_endpoint_leads_nowhere_while_the_primary_changes() {
-    let targets = |site: &Site| {
+    let targets = |site: &SimulatedRegion| {
         endpoints("shop", &site.cluster)["rds-global:world"]
             .targets
             .clone()

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use quorate_backup::{ArchivedFile, LogChain, LogRun};
+use quorate_backup::{ArchivedLogFile, LogChain, LogFileSeries};
 use quorate_base::{Epoch, RegionName, UnixMillis};
 use quorate_control::Record;
-use quorate_engines::{LogPlace, Rotation};
+use quorate_engines::{ArchivedLogPosition, ChecksumCursor};
 
-use crate::model::{ChecksumOrder, Proved, Restore, Settings, Trial};
+use crate::model::{
+    InstanceRestore, InstanceSettings, PassedTrialRestore, TrialChecksumRequest, TrialRestore,
+};
 
 /// A position in an instance's archived log. It counts bytes within a gapless chain of log, and rises over all of the instance's
 /// life. An engine's own log positions begin anew, or go back a little, with each promotion.
@@ -19,7 +21,7 @@ pub struct LogOffset(pub u64);
 
 /// Identifies the task that archives an instance's log. It runs on the primary's node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Archiver {
+pub struct LogArchiverId {
     /// The failover epoch of the primary whose log this task archives.
     pub epoch: Epoch,
     /// A unique name for this archiver task; a restarted archiver gets another.
@@ -31,28 +33,28 @@ pub struct Archiver {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstanceBackup {
     /// The node that archives the log, or did last.
-    pub archiver: Option<Archiver>,
+    pub archiver: Option<LogArchiverId>,
     /// The gapless stretches of archived log, oldest first. There is a gap between any two.
     pub chains: Vec<LogChain<LogOffset>>,
     /// The WAL or binlog position at which the newest stretch of archived log ends.
-    pub end: Option<LogPlace>,
+    pub end: Option<ArchivedLogPosition>,
     /// Archive folders that are no longer needed, and await deletion.
     pub going: BTreeSet<String>,
     /// The deleted instance, where its backups are retained for the rest of their period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub retained: Option<Retained>,
+    pub retained: Option<RetainedBackup>,
     /// The current or last trial restore, which verifies the backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub trial: Option<Trial>,
+    pub trial: Option<TrialRestore>,
     /// The last successful trial restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub proved: Option<Proved>,
+    pub proved: Option<PassedTrialRestore>,
     /// The checksums for the trial restore that is due or under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub checksums: Option<ChecksumOrder>,
+    pub checksums: Option<TrialChecksumRequest>,
     /// The point in the data at which the next trial restore's checksums continue, if the data is too large to checksum at once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub rotation: Option<Rotation>,
+    pub rotation: Option<ChecksumCursor>,
     /// The last time that the log was found not to reproduce the primary's data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspect: Option<SuspectLog>,
@@ -69,13 +71,13 @@ pub struct SuspectLog {
 
 /// A deleted DB instance whose automated backups are retained.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Retained {
+pub struct RetainedBackup {
     /// The deleted instance's identifier.
     pub instance: String,
     /// When the deleted instance was created.
     pub created_at: UnixMillis,
     /// The deleted instance's settings.
-    pub settings: Settings,
+    pub settings: InstanceSettings,
     /// The deleted instance's region, if the backups were replicated from another region.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<RegionName>,
@@ -99,7 +101,7 @@ impl InstanceBackup {
 
     /// The backup's record with `archiver` as its owner. None if an archiver of a later epoch already owns it.
     #[must_use]
-    pub fn taken_on(&self, archiver: &Archiver) -> Option<InstanceBackup> {
+    pub fn claimed_by(&self, archiver: &LogArchiverId) -> Option<InstanceBackup> {
         let is_late = self
             .archiver
             .as_ref()
@@ -126,7 +128,7 @@ impl InstanceBackup {
     #[must_use]
     pub fn changed(
         &self,
-        archiver: &Archiver,
+        archiver: &LogArchiverId,
         change: impl FnOnce(&mut InstanceBackup) -> bool,
     ) -> Option<InstanceBackup> {
         if self.archiver.as_ref() != Some(archiver) {
@@ -145,7 +147,7 @@ impl InstanceBackup {
 
     /// The trial restore that is in progress, if any.
     #[must_use]
-    pub fn open_trial(&self) -> Option<&Restore> {
+    pub fn open_trial(&self) -> Option<&InstanceRestore> {
         self.trial.as_ref()?.restore.as_ref()
     }
 
@@ -157,7 +159,12 @@ impl InstanceBackup {
     }
 
     /// Appends a log file, starting a new chain if none is open. Returns false if the file does not follow the last one.
-    pub fn add(&mut self, file: &ArchivedFile<LogOffset>, end: &LogPlace, now: UnixMillis) -> bool {
+    pub fn add(
+        &mut self,
+        file: &ArchivedLogFile<LogOffset>,
+        end: &ArchivedLogPosition,
+        now: UnixMillis,
+    ) -> bool {
         let is_added = quorate_backup::add_file(&mut self.chains, file)
             || quorate_backup::begin_chain(&mut self.chains, file, now);
         if is_added {
@@ -188,30 +195,30 @@ impl Record for InstanceBackup {
 
 /// The log that a restore replays to reach its target time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RestoreLog {
+pub struct LogToReplay {
     /// The resource id of the DB instance whose archived log is replayed.
     pub of: String,
     /// The point in time up to which the archived log is replayed; none to replay all of it.
     pub to: Option<UnixMillis>,
     /// The archived log files, starting at or before the base snapshot.
-    pub runs: Vec<LogRun<LogOffset>>,
+    pub runs: Vec<LogFileSeries<LogOffset>>,
 }
 
 #[cfg(test)]
 mod tests {
-    use quorate_engines::{TimelineId, WalPlace, WalPosition};
+    use quorate_engines::{TimelineId, TimelineWalPosition, WalPosition};
 
     use super::*;
 
-    fn archiver(epoch: u64, run: &str) -> Archiver {
-        Archiver {
+    fn archiver(epoch: u64, run: &str) -> LogArchiverId {
+        LogArchiverId {
             epoch: Epoch(epoch),
             run: run.to_owned(),
         }
     }
 
-    fn file(number: u64, after: u64, end: u64) -> ArchivedFile<LogOffset> {
-        ArchivedFile {
+    fn file(number: u64, after: u64, end: u64) -> ArchivedLogFile<LogOffset> {
+        ArchivedLogFile {
             folder: String::from("x"),
             number,
             after: LogOffset(after),
@@ -221,8 +228,8 @@ mod tests {
         }
     }
 
-    fn place(position: u64) -> LogPlace {
-        LogPlace::Postgres(WalPlace {
+    fn place(position: u64) -> ArchivedLogPosition {
+        ArchivedLogPosition::Postgres(TimelineWalPosition {
             timeline: TimelineId(1),
             position: WalPosition(position),
         })
@@ -232,17 +239,17 @@ mod tests {
     fn the_engine_that_leads_now_is_archived_and_no_earlier_one() {
         let old = archiver(1, "a");
         let new = archiver(2, "b");
-        let backup = InstanceBackup::default().taken_on(&old).unwrap();
+        let backup = InstanceBackup::default().claimed_by(&old).unwrap();
         let backup = backup
             .changed(&old, |b| b.add(&file(0, 0, 0), &place(7), UnixMillis(1)))
             .unwrap();
-        let backup = backup.taken_on(&new).unwrap();
-        assert_eq!(backup.taken_on(&old), None);
+        let backup = backup.claimed_by(&new).unwrap();
+        assert_eq!(backup.claimed_by(&old), None);
         let add = |b: &mut InstanceBackup| b.add(&file(1, 0, 9), &place(8), UnixMillis(1));
         assert_eq!(backup.changed(&old, add), None);
         assert_eq!(backup.changed(&new, add).unwrap().end, Some(place(8)));
         assert!(
-            backup.taken_on(&archiver(2, "c")).is_some(),
+            backup.claimed_by(&archiver(2, "c")).is_some(),
             "it was started again"
         );
     }
@@ -250,7 +257,7 @@ mod tests {
     #[test]
     fn log_of_an_earlier_major_version_is_not_gone_on_with() {
         let mut backup = InstanceBackup::default()
-            .taken_on(&archiver(3, "a"))
+            .claimed_by(&archiver(3, "a"))
             .unwrap();
         assert!(backup.add(&file(0, 0, 5), &place(1), UnixMillis(1)));
         let goes_on = |upgraded| {

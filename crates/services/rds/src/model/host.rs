@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 use quorate_base::UnixMillis;
 use quorate_control::Record;
 
-use crate::offerings::{ParameterSpec, Program, version_for};
+use crate::offerings::{EngineProgram, ParameterSpec, version_for};
 
 /// The engines that one node offers. Id in the catalog: the node's id. Written by its agent at each start.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Host {
+pub struct HostEngineList {
     /// Engines found on the host, newest version first.
     pub engines: Vec<EngineVersion>,
     /// Why this host cannot mount Aurora volumes, with the remedy; none if it can.
@@ -32,7 +32,7 @@ pub struct Host {
     /// The engine versions on this host that lack the tables that Aurora's drivers query, with the reason.
     #[serde(default)]
     pub without_aurora_tables: BTreeMap<String, String>,
-    /// Whether the node answers an [`EngineInquiry`], and leaves out the parameters that a group marks as ignored.
+    /// Whether the node answers an [`ParameterListRequest`], and leaves out the parameters that a group marks as ignored.
     #[serde(default)]
     pub describes_engines: bool,
     /// Whether the node knows Serverless and the Data API. An older node would drop their settings from a cluster's record.
@@ -59,7 +59,7 @@ pub struct EngineVersion {
 /// A request that some node with this version of an engine describe its parameters. Id in the catalog: that of the
 /// [`EngineParameters`] that answer it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EngineInquiry {
+pub struct ParameterListRequest {
     /// The engine and version whose parameters are to be described.
     pub of: EngineVersion,
     /// When a node claimed the task of describing the engine's parameters.
@@ -75,7 +75,7 @@ impl EngineVersion {
         format!("{}-described", self.listed_id())
     }
 
-    /// The catalog id of this engine version's parameter list, as published by older nodes that lack [`Host::describes_engines`].
+    /// The catalog id of this engine version's parameter list, as published by older nodes that lack [`HostEngineList::describes_engines`].
     #[must_use]
     pub fn listed_id(&self) -> String {
         format!("{}-{}", self.engine, self.version)
@@ -89,7 +89,7 @@ pub struct EngineParameters {
     pub parameters: Vec<ParameterSpec>,
 }
 
-impl Host {
+impl HostEngineList {
     /// Whether the host has this version of an engine program.
     #[must_use]
     pub fn has(&self, program: &str, version: &str) -> bool {
@@ -98,7 +98,7 @@ impl Host {
 
     /// Whether the host has a version that can run data of this one.
     #[must_use]
-    pub fn can_run(&self, program: Program, version: &str) -> bool {
+    pub fn can_run(&self, program: EngineProgram, version: &str) -> bool {
         version_for(program, version, self.versions(program.name())).is_some()
     }
 
@@ -109,12 +109,12 @@ impl Host {
     }
 }
 
-impl Record for Host {
+impl Record for HostEngineList {
     const TABLE: &'static str = "rds/host";
     const VERSION: u32 = 1;
 }
 
-impl Record for EngineInquiry {
+impl Record for ParameterListRequest {
     const TABLE: &'static str = "rds/engine-inquiry";
     const VERSION: u32 = 1;
 }

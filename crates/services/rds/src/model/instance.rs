@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{NodeId, UnixMillis};
 use quorate_control::{EndpointAddress, Record};
 
-use super::Access;
+use super::ClientAccess;
 use crate::model::{
-    ClusterForm, KeyLock, MajorUpgrade, MemberState, PasswordVerifier, Restore, Settings, Status,
-    StorageState, Tag, Topology,
+    InstanceRestore, InstanceSettings, InstanceStatus, InstanceTopology, KmsKeyLock, MajorUpgrade,
+    MemberState, MultiAzClusterState, PasswordVerifier, StorageState, Tag,
 };
-use crate::offerings::Program;
+use crate::offerings::EngineProgram;
 
 /// A DB instance. Id in the catalog: the DB instance identifier, in lower case; for a Multi-AZ DB cluster, what `id_of_cluster` says.
 ///
@@ -26,15 +26,15 @@ pub struct Instance {
     /// When CreateDBInstance was answered.
     pub created_at: UnixMillis,
     /// The settings in force.
-    pub settings: Settings,
+    pub settings: InstanceSettings,
     /// The changes that wait for the maintenance window, a reboot, or (with `apply_now`) the controller.
     pub pending: PendingChanges,
     /// The operation that the user last ordered, until it is carried out.
-    pub order: Option<Order>,
+    pub order: Option<InstanceOperation>,
     /// Whether the instance's engines should be running, stopped or deleted.
-    pub desired: Desired,
+    pub desired: DesiredState,
     /// The instance's status, `DBInstanceStatus`.
-    pub status: Status,
+    pub status: InstanceStatus,
     /// Why the status is not `available`, where there is more to say than the status.
     pub status_detail: Option<String>,
     /// The instance that this one is a read replica of. Cleared by promotion.
@@ -49,7 +49,7 @@ pub struct Instance {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replica_delay_s: Option<u64>,
     /// The instance's members, its primary and its failover epoch.
-    pub topology: Topology,
+    pub topology: InstanceTopology,
     /// The instance's endpoint address. It changes only with the port, or when another instance takes over this instance's name.
     #[serde(rename = "endpoint_port")]
     pub endpoint: EndpointAddress,
@@ -57,12 +57,12 @@ pub struct Instance {
     pub tags: Vec<Tag>,
     /// A digest of the parameters that the primary's engine was last started or reloaded with, and whether a static parameter
     /// waits for a reboot: gives `ParameterApplyStatus`.
-    pub parameters_applied: ParametersApplied,
+    pub parameters_applied: ParameterApplyState,
     /// Fingerprint of the master verifier that the engine was last given (`PasswordVerifier::fingerprint`).
     pub credentials_applied: Option<String>,
     /// The backup that the instance is being restored from; cleared once it has served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub restore: Option<Restore>,
+    pub restore: Option<InstanceRestore>,
     /// The snapshot to take before the instance is deleted, or before it is stopped if its status is `stopping`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub final_snapshot: Option<String>,
@@ -77,21 +77,21 @@ pub struct Instance {
     pub storage: StorageState,
     /// The additional state of a Multi-AZ DB cluster; none if this record is of a plain DB instance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cluster: Option<ClusterForm>,
+    pub cluster: Option<MultiAzClusterState>,
     /// The instance's name before its last rename, until another instance takes that name over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub former_name: Option<FormerName>,
+    pub former_name: Option<NameBeforeRename>,
     /// Set while the instance is stopped because its KMS key is not enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub key_lock: Option<KeyLock>,
+    pub key_lock: Option<KmsKeyLock>,
     /// How far clients are restricted during a blue/green deployment or its switchover.
-    #[serde(default, skip_serializing_if = "Access::is_open")]
-    pub access: Access,
+    #[serde(default, skip_serializing_if = "ClientAccess::is_open")]
+    pub access: ClientAccess,
 }
 
 /// The identifier and endpoint address that a DB instance had before it was renamed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FormerName {
+pub struct NameBeforeRename {
     /// The DB instance identifier.
     pub id: String,
     /// The endpoint address that clients knew under this former name.
@@ -100,7 +100,7 @@ pub struct FormerName {
 
 /// The status of applying a parameter group to an engine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ParametersApplied {
+pub struct ParameterApplyState {
     /// A digest of the parameters that the running engine was last given; empty before the first start.
     pub digest: String,
     /// Whether a static parameter differs from what the engine runs with.
@@ -174,7 +174,7 @@ impl PendingChanges {
 
 /// A one-time operation that a user or the controller has requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Order {
+pub enum InstanceOperation {
     /// `RebootDBInstance` without failover: the primary's engine restarts.
     Reboot,
     /// `RebootDBInstance` with `ForceFailover`: the primary and the standby swap roles.
@@ -187,20 +187,22 @@ pub enum Order {
     HandOver,
 }
 
-impl Order {
+impl InstanceOperation {
     /// Whether it ends only when a standby takes over.
     #[must_use]
     pub fn needs_standby(&self) -> bool {
         matches!(
             self,
-            Order::RebootWithFailover | Order::RenewStandby | Order::HandOver
+            InstanceOperation::RebootWithFailover
+                | InstanceOperation::RenewStandby
+                | InstanceOperation::HandOver
         )
     }
 }
 
 /// Whether a DB instance should be running, stopped or deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Desired {
+pub enum DesiredState {
     /// The instance's engines should run.
     Running,
     /// `StopDBInstance`: data is kept, engines are not.
@@ -227,7 +229,7 @@ impl Instance {
     #[must_use]
     pub fn copies_from(&self, source: &str) -> bool {
         self.source.as_deref() == Some(source)
-            && self.status == Status::Creating
+            && self.status == InstanceStatus::Creating
             && self.access.is_open()
     }
 
@@ -243,18 +245,21 @@ impl Instance {
     pub fn awaits_standby(&self) -> bool {
         let is_changing = matches!(
             self.status,
-            Status::Modifying
-                | Status::Rebooting
-                | Status::Renaming
-                | Status::ResettingMasterCredentials
-                | Status::Upgrading
+            InstanceStatus::Modifying
+                | InstanceStatus::Rebooting
+                | InstanceStatus::Renaming
+                | InstanceStatus::ResettingMasterCredentials
+                | InstanceStatus::Upgrading
         );
         is_changing
             && self.upgrade.is_none()
             && self.settings.multi_az
             && self.topology.is_serving()
             && !self.topology.in_sync
-            && self.order.as_ref().is_none_or(Order::needs_standby)
+            && self
+                .order
+                .as_ref()
+                .is_none_or(InstanceOperation::needs_standby)
     }
 
     /// Whether a change waits for the engine to take the master password. A session's lock may hold that up for ever, so the user
@@ -264,7 +269,7 @@ impl Instance {
         let wanted = self.settings.master_verifier.fingerprint();
         matches!(
             self.status,
-            Status::ResettingMasterCredentials | Status::Modifying
+            InstanceStatus::ResettingMasterCredentials | InstanceStatus::Modifying
         ) && self.order.is_none()
             && self.upgrade.is_none()
             && self
@@ -277,12 +282,12 @@ impl Instance {
     pub fn abandon_upgrade(&mut self, was_stopped: bool) {
         self.upgrade = None;
         if was_stopped {
-            self.order = Some(Order::Reboot);
+            self.order = Some(InstanceOperation::Reboot);
         }
         self.status = match self.status {
-            Status::Deleting => Status::Deleting,
-            _ if was_stopped => Status::Rebooting,
-            _ => Status::Available,
+            InstanceStatus::Deleting => InstanceStatus::Deleting,
+            _ if was_stopped => InstanceStatus::Rebooting,
+            _ => InstanceStatus::Available,
         };
     }
 
@@ -291,7 +296,7 @@ impl Instance {
     pub fn new(
         resource_id: String,
         created_at: UnixMillis,
-        settings: Settings,
+        settings: InstanceSettings,
         endpoint: EndpointAddress,
     ) -> Instance {
         Instance {
@@ -300,20 +305,20 @@ impl Instance {
             settings,
             pending: PendingChanges::default(),
             order: None,
-            desired: Desired::Running,
-            status: Status::Creating,
+            desired: DesiredState::Running,
+            status: InstanceStatus::Creating,
             status_detail: None,
             source: None,
             is_replication_paused: false,
             is_replication_broken: false,
             replica_delay_s: None,
-            topology: Topology {
+            topology: InstanceTopology {
                 epoch: quorate_base::Epoch::FIRST,
-                ..Topology::default()
+                ..InstanceTopology::default()
             },
             endpoint,
             tags: Vec::new(),
-            parameters_applied: ParametersApplied::default(),
+            parameters_applied: ParameterApplyState::default(),
             credentials_applied: None,
             restore: None,
             final_snapshot: None,
@@ -321,7 +326,7 @@ impl Instance {
             was_upgraded: false,
             former_name: None,
             key_lock: None,
-            access: Access::Open,
+            access: ClientAccess::Open,
             storage: StorageState::default(),
             cluster: None,
         }
@@ -332,19 +337,19 @@ impl Instance {
         self.topology
             .primary_member()?
             .address
-            .filter(|_| self.topology.is_serving() && self.access != Access::Closed)
+            .filter(|_| self.topology.is_serving() && self.access != ClientAccess::Closed)
     }
 
     /// The instance's status as the API reports it, which shows whether its KMS key is unusable.
     #[must_use]
     pub fn reported_status(&self) -> &'static str {
-        KeyLock::status(self.key_lock, self.status.as_str())
+        KmsKeyLock::status(self.key_lock, self.status.as_str())
     }
 
     /// The database server that the instance runs: PostgreSQL, MySQL or MariaDB.
     #[must_use]
-    pub fn program(&self) -> Program {
-        Program::of_version(&self.settings.engine_version)
+    pub fn program(&self) -> EngineProgram {
+        EngineProgram::of_version(&self.settings.engine_version)
     }
 
     /// A unique name for one incarnation of a node's copy; none where the node holds no member.

@@ -31,12 +31,12 @@ pub struct ParameterSetting {
     pub apply_method: ApplyMethod,
     /// Why this parameter value is not passed to engines unchanged; none if it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ignored: Option<Ignored>,
+    pub ignored: Option<IgnoredParameterValue>,
 }
 
 /// Describes a parameter value that the API accepted, but that engines ignore in whole or in part.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ignored {
+pub struct IgnoredParameterValue {
     /// Why the parameter value has no effect, as a clause for a message.
     pub why: String,
     /// The value that is passed to engines instead of the user's; none if the parameter is left out.

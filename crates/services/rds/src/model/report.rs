@@ -23,15 +23,15 @@ pub struct MemberReport {
     pub detail: Option<String>,
     /// The member's storage usage. Agents of earlier releases do not report it.
     #[serde(default)]
-    pub data: DataReport,
+    pub data: StorageUsageReport,
     /// How soon this standby could take over, if its engine acknowledges log before applying it.
     #[serde(default)]
-    pub takeover: Takeover,
+    pub takeover: TakeoverReadiness,
 }
 
 /// A standby's report of how quickly it could take over as primary.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Takeover {
+pub struct TakeoverReadiness {
     /// Whether a planned failover must wait, because the standby has not seen the request, or has not applied all earlier
     /// changes.
     pub waits: bool,
@@ -41,7 +41,7 @@ pub struct Takeover {
 
 /// A member's usage of the allocated storage.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DataReport {
+pub struct StorageUsageReport {
     /// Bytes of tables and indexes, with `log_bytes` once those count; none until they were measured.
     pub bytes: Option<u64>,
     /// Bytes of log files, and of the WAL or binlog that is retained for users; unknown to agents of earlier versions.

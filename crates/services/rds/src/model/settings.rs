@@ -4,11 +4,11 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::{UnixMillis, ZoneName};
 
-use crate::model::{PasswordVerifier, Recorded};
+use crate::model::{PasswordVerifier, StoredOptions};
 
 /// An instance's settings in effect. Pending changes are in `PendingChanges`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settings {
+pub struct InstanceSettings {
     /// The instance's engine, as in `postgres`.
     pub engine: String,
     /// The instance's engine version, as in `15.18`. It is one of the versions that hosts have installed.
@@ -77,10 +77,10 @@ pub struct Settings {
     pub master_secret: Option<String>,
     /// The settings that have no effect.
     #[serde(default)]
-    pub recorded: Recorded,
+    pub recorded: StoredOptions,
 }
 
-impl Settings {
+impl InstanceSettings {
     /// The engine's version as users are told it.
     #[must_use]
     pub fn reported_version(&self) -> &str {

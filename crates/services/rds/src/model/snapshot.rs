@@ -11,7 +11,7 @@ use quorate_base::UnixMillis;
 use quorate_control::Record;
 
 use crate::model::{
-    Instance, LogOffset, RestoreLog, Settings, SnapshotStatus, Tag, snapshot_status,
+    Instance, InstanceSettings, LogOffset, LogToReplay, SnapshotStatus, Tag, snapshot_status,
 };
 
 /// A snapshot of an instance. Id in the catalog: the DB snapshot identifier, in lower case.
@@ -26,7 +26,7 @@ pub struct Snapshot {
     /// When the snapshot's source DB instance was created.
     pub instance_created_at: UnixMillis,
     /// The instance's settings at the time.
-    pub settings: Settings,
+    pub settings: InstanceSettings,
     /// The later major version that `ModifyDBSnapshot` gave this snapshot. Each restore upgrades the data to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgraded_to: Option<String>,
@@ -90,14 +90,14 @@ impl SnapshotObject {
 
 /// The snapshot and archived log from which a new DB instance is restored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Restore {
+pub struct InstanceRestore {
     /// The DB snapshot identifier.
     pub snapshot: String,
     /// The archive object that holds the data of the snapshot to restore.
     pub object: SnapshotObject,
     /// The archived log that rolls the snapshot forward to a later point in time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub log: Option<RestoreLog>,
+    pub log: Option<LogToReplay>,
 }
 
 impl Snapshot {
@@ -141,7 +141,7 @@ impl Snapshot {
 
     /// The first word of this snapshot's event messages, which says whether it is automated or manual.
     #[must_use]
-    pub fn word(&self) -> &'static str {
+    pub fn event_prefix(&self) -> &'static str {
         snapshot_status::word(self.automated)
     }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// The status of a DB instance: the API's `DBInstanceStatus`. Responses use AWS's names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Status {
+pub enum InstanceStatus {
     /// The instance's primary and standby are being placed on nodes and initialized.
     Creating,
     /// The instance serves clients, and no operation is in progress.
@@ -38,30 +38,30 @@ pub enum Status {
     Failed,
 }
 
-impl Status {
+impl InstanceStatus {
     /// The status string in AWS's API.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
-            Status::Creating => "creating",
-            Status::Available => "available",
-            Status::Modifying => "modifying",
-            Status::Rebooting => "rebooting",
-            Status::ResettingMasterCredentials => "resetting-master-credentials",
-            Status::Renaming => "renaming",
-            Status::Upgrading => "upgrading",
-            Status::Stopping => "stopping",
-            Status::Stopped => "stopped",
-            Status::Starting => "starting",
-            Status::Deleting => "deleting",
-            Status::StorageFull => "storage-full",
-            Status::IncompatibleParameters => "incompatible-parameters",
-            Status::Failed => "failed",
+            InstanceStatus::Creating => "creating",
+            InstanceStatus::Available => "available",
+            InstanceStatus::Modifying => "modifying",
+            InstanceStatus::Rebooting => "rebooting",
+            InstanceStatus::ResettingMasterCredentials => "resetting-master-credentials",
+            InstanceStatus::Renaming => "renaming",
+            InstanceStatus::Upgrading => "upgrading",
+            InstanceStatus::Stopping => "stopping",
+            InstanceStatus::Stopped => "stopped",
+            InstanceStatus::Starting => "starting",
+            InstanceStatus::Deleting => "deleting",
+            InstanceStatus::StorageFull => "storage-full",
+            InstanceStatus::IncompatibleParameters => "incompatible-parameters",
+            InstanceStatus::Failed => "failed",
         }
     }
 }
 
-impl fmt::Display for Status {
+impl fmt::Display for InstanceStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }

@@ -12,11 +12,11 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use quorate_base::{Epoch, NodeId, UnixMillis, ZoneName};
-use quorate_control::DiskStamp;
+use quorate_control::RollbackCounter;
 
 /// The nodes that hold a DB instance's data, and which of them is the primary.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Topology {
+pub struct InstanceTopology {
     /// The instance's failover epoch. It starts at 1, and is incremented by each promotion.
     pub epoch: Epoch,
     /// The primary's node at `epoch`. For a read replica, it is the node that the endpoint and the standby depend on. None until
@@ -32,7 +32,7 @@ pub struct Topology {
     /// Whether the primary's agent knows that its engine is dead and promised not to start it again at this epoch.
     pub primary_down: bool,
     /// The instance's data copies by node, including the primary's.
-    pub members: BTreeMap<NodeId, Member>,
+    pub members: BTreeMap<NodeId, InstanceMember>,
     /// The failover under way, from decision to the first report of the new primary.
     pub failover: Option<Failover>,
     /// The member that is to replace a standby or read replica whose node is leaving the region. It follows the primary until it
@@ -61,7 +61,7 @@ fn is_none_yet(number: &u32) -> bool {
 
 /// One node's copy of a DB instance: its primary, a standby or a replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Member {
+pub struct InstanceMember {
     /// The copy's lifecycle state.
     pub state: MemberState,
     /// Where its engine listens, chosen by its node.
@@ -72,15 +72,15 @@ pub struct Member {
     pub since: UnixMillis,
     /// Set while the copy may lack commits that it had acknowledged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub behind: Option<Behind>,
+    pub behind: Option<LostCommitsEvidence>,
 }
 
 /// The evidence that a copy has lost commits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Behind {
+pub enum LostCommitsEvidence {
     /// The node's disk was rolled back, as by restoring a disk image, to a state before this stamp was written to it.
-    Disk(DiskStamp),
+    Disk(RollbackCounter),
     /// The member's log ends before what it had acknowledged, or its files are damaged otherwise.
     Log,
 }
@@ -103,7 +103,7 @@ pub enum MemberState {
 
 /// A member's current role, derived from the topology.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Role {
+pub enum TopologyRole {
     /// The instance's primary.
     Primary,
     /// The member is a standby, which replicates from the primary of its own instance.
@@ -124,22 +124,22 @@ pub struct Failover {
     pub is_planned: bool,
 }
 
-impl Topology {
+impl InstanceTopology {
     /// A node's role in this topology; none when it holds no member.
     #[must_use]
-    pub fn role_of(&self, node: &NodeId) -> Option<Role> {
+    pub fn role_of(&self, node: &NodeId) -> Option<TopologyRole> {
         self.members.get(node)?;
         Some(if self.primary.as_ref() == Some(node) {
-            Role::Primary
+            TopologyRole::Primary
         } else {
-            Role::Standby
+            TopologyRole::Standby
         })
     }
 
     /// The synchronous standby, which may be promoted. Neither a replacement that is still being built nor the asynchronous second
     /// standby counts.
     #[must_use]
-    pub fn standby(&self) -> Option<(&NodeId, &Member)> {
+    pub fn standby(&self) -> Option<(&NodeId, &InstanceMember)> {
         let apart = [
             self.primary.as_ref(),
             self.successor.as_ref(),
@@ -166,7 +166,7 @@ impl Topology {
 
     /// The record of the member that is the instance's primary.
     #[must_use]
-    pub fn primary_member(&self) -> Option<&Member> {
+    pub fn primary_member(&self) -> Option<&InstanceMember> {
         self.members.get(self.primary.as_ref()?)
     }
 

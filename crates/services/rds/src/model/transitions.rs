@@ -6,12 +6,14 @@ use std::net::SocketAddr;
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
 
-use crate::model::topology::{Failover, Member, MemberState, Role, Topology};
+use crate::model::topology::{
+    Failover, InstanceMember, InstanceTopology, MemberState, TopologyRole,
+};
 
-impl Topology {
+impl InstanceTopology {
     /// Places a member on a node that has none. Data that an earlier member left there is not reused.
     pub fn place(&mut self, node: &NodeId, now: UnixMillis) {
-        let member = Member {
+        let member = InstanceMember {
             behind: None,
             state: MemberState::Placed,
             address: None,
@@ -139,7 +141,10 @@ impl Topology {
     /// cannot apply. Does nothing while the standby is promotable.
     pub fn begin_incarnation(&mut self, node: &NodeId, of: u32, now: UnixMillis) {
         let is_current = self.members.get(node).is_some_and(|m| m.incarnation == of);
-        if !is_current || self.role_of(node) != Some(Role::Standby) || self.is_promotable(node) {
+        if !is_current
+            || self.role_of(node) != Some(TopologyRole::Standby)
+            || self.is_promotable(node)
+        {
             return;
         }
         let incarnation = self.next_incarnation(now);
@@ -166,7 +171,7 @@ impl Topology {
     }
 
     fn is_led_by(&self, node: &NodeId, at: Epoch) -> bool {
-        self.epoch == at && self.role_of(node) == Some(Role::Primary)
+        self.epoch == at && self.role_of(node) == Some(TopologyRole::Primary)
     }
 }
 
@@ -181,11 +186,11 @@ mod tests {
     }
 
     /// A topology with the primary in zone a, and a standby in zone b.
-    fn pair() -> Topology {
-        let mut topology = Topology {
+    fn pair() -> InstanceTopology {
+        let mut topology = InstanceTopology {
             epoch: Epoch(3),
             primary: Some(node('a')),
-            ..Topology::default()
+            ..InstanceTopology::default()
         };
         topology.place(&node('a'), NOW);
         topology.place(&node('b'), NOW);
@@ -228,7 +233,7 @@ mod tests {
         topology.promote(&b, "test", NOW);
         assert_eq!((topology.epoch, topology.in_sync), (Epoch(4), false));
         assert!(!topology.primary_down, "that was the other one");
-        assert_eq!(topology.role_of(&a), Some(Role::Standby));
+        assert_eq!(topology.role_of(&a), Some(TopologyRole::Standby));
         assert_eq!(topology.members[&a].state, MemberState::Building);
         assert!(!topology.serve(&a, Epoch(3)));
         assert!(topology.serve(&b, Epoch(4)));
@@ -306,7 +311,7 @@ mod tests {
     fn what_was_decided_on_another_epoch_or_life_does_nothing() {
         let a = node('a');
         let b = node('b');
-        let unchanged = |change: &dyn Fn(&mut Topology)| {
+        let unchanged = |change: &dyn Fn(&mut InstanceTopology)| {
             let mut topology = pair();
             change(&mut topology);
             assert_eq!(topology, pair());

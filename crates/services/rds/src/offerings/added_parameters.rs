@@ -3,10 +3,12 @@
 //!
 //! From the extensions' manuals; numbers are in the parameter's own unit.
 
-use crate::offerings::{FORCE_SSL, LOGICAL_REPLICATION, ParameterContext, ParameterSpec, Program};
+use crate::offerings::{
+    EngineProgram, FORCE_SSL, LOGICAL_REPLICATION, ParameterContext, ParameterSpec,
+};
 
 /// The type and allowed values of a parameter that RDS adds to those of the engine.
-pub(super) enum Kind {
+pub(super) enum AddedParameterType {
     Bool,
     Integer(&'static str, &'static str),
     Real(&'static str, &'static str),
@@ -16,7 +18,7 @@ pub(super) enum Kind {
     Text,
 }
 
-use Kind::{Bool, Integer, Real, Text, Word, Words};
+use AddedParameterType::{Bool, Integer, Real, Text, Word, Words};
 use ParameterContext::{Reload, Start};
 
 const INT_MAX: &str = "2147483647";
@@ -46,16 +48,16 @@ const AUDITED: &[&str] = &[
     "-write",
 ];
 
-pub(super) type Added = (
+pub(super) type AddedParameter = (
     &'static str,
     ParameterContext,
-    Kind,
+    AddedParameterType,
     &'static str,
     &'static str,
 );
 
 #[rustfmt::skip]
-pub(super) const ADDED: [Added; 58] = [
+pub(super) const ADDED: [AddedParameter; 58] = [
     ("auto_explain.log_analyze", Reload, Bool, "0", "Logs actual run times, not only the plan."),
     ("auto_explain.log_buffers", Reload, Bool, "0", "Logs the use of buffers."),
     ("auto_explain.log_format", Reload, Word(&["text", "xml", "json", "yaml"]), "text", "The format of logged plans."),
@@ -117,7 +119,7 @@ pub(super) const ADDED: [Added; 58] = [
 ];
 
 #[rustfmt::skip]
-pub(super) const OF_MYSQL: [Added; 8] = [
+pub(super) const OF_MYSQL: [AddedParameter; 8] = [
     ("replicate_do_db", Reload, Text, "", "The only databases whose changes a read replica applies."),
     ("replicate_do_table", Reload, Text, "", "The only tables whose changes a read replica applies."),
     ("replicate_ignore_db", Reload, Text, "", "Databases whose changes a read replica skips."),
@@ -129,7 +131,7 @@ pub(super) const OF_MYSQL: [Added; 8] = [
 ];
 
 /// The specifications of the parameters that RDS adds, in the form in which hosts report a server's own.
-pub fn added_parameters(program: Program) -> impl Iterator<Item = ParameterSpec> {
+pub fn added_parameters(program: EngineProgram) -> impl Iterator<Item = ParameterSpec> {
     program
         .traits()
         .added_parameters

@@ -45,7 +45,7 @@ pub enum ApiEngine {
 
 /// A database server that runs on a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Program {
+pub enum EngineProgram {
     /// PostgreSQL.
     Postgres,
     /// The MariaDB server.
@@ -76,8 +76,8 @@ impl ApiEngine {
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
-            ApiEngine::Postgres => Program::Postgres.name(),
-            ApiEngine::Mariadb => Program::Mariadb.name(),
+            ApiEngine::Postgres => EngineProgram::Postgres.name(),
+            ApiEngine::Mariadb => EngineProgram::Mariadb.name(),
             ApiEngine::Mysql => "mysql",
             ApiEngine::AuroraMysql => AURORA_MYSQL,
             ApiEngine::AuroraPostgresql => AURORA_POSTGRESQL,
@@ -121,12 +121,12 @@ impl ApiEngine {
 
     /// The API's `EngineVersion` for this engine, when it runs on the given database server and server version.
     #[must_use]
-    pub fn engine_version(self, program: Program, version: &str) -> String {
+    pub fn engine_version(self, program: EngineProgram, version: &str) -> String {
         match (self, program) {
-            (ApiEngine::Mysql, Program::Mariadb) => {
+            (ApiEngine::Mysql, EngineProgram::Mariadb) => {
                 format!("{MYSQL_MAJOR}{MARIADB_MARK}{version}")
             }
-            (ApiEngine::AuroraMysql, Program::Mysql) => {
+            (ApiEngine::AuroraMysql, EngineProgram::Mysql) => {
                 format!("{AURORA_BEGINNING}{MYSQL_MARK}{version}")
             }
             (ApiEngine::AuroraMysql, _) => format!("{AURORA_BEGINNING}{MARIADB_MARK}{version}"),
@@ -136,8 +136,12 @@ impl ApiEngine {
 
     /// All of this engine's API versions that a given server version can run, the newest last. MySQL 8.4 serves both major versions
     /// of Aurora MySQL.
-    pub fn engine_versions(self, program: Program, version: &str) -> impl Iterator<Item = String> {
-        let is_8_4 = (self, program) == (ApiEngine::AuroraMysql, Program::Mysql)
+    pub fn engine_versions(
+        self,
+        program: EngineProgram,
+        version: &str,
+    ) -> impl Iterator<Item = String> {
+        let is_8_4 = (self, program) == (ApiEngine::AuroraMysql, EngineProgram::Mysql)
             && version.starts_with("8.4.");
         std::iter::once(self.engine_version(program, version))
             .chain(is_8_4.then(|| format!("{AURORA_8_4_BEGINNING}{MYSQL_MARK}{version}")))
@@ -145,20 +149,22 @@ impl ApiEngine {
 
     /// The database servers that can run this API engine, the preferred one first.
     #[must_use]
-    pub fn programs(self) -> &'static [Program] {
+    pub fn programs(self) -> &'static [EngineProgram] {
         match self {
-            ApiEngine::Mysql | ApiEngine::AuroraMysql => &[Program::Mysql, Program::Mariadb],
-            ApiEngine::Mariadb => &[Program::Mariadb],
-            ApiEngine::Postgres | ApiEngine::AuroraPostgresql => &[Program::Postgres],
+            ApiEngine::Mysql | ApiEngine::AuroraMysql => {
+                &[EngineProgram::Mysql, EngineProgram::Mariadb]
+            }
+            ApiEngine::Mariadb => &[EngineProgram::Mariadb],
+            ApiEngine::Postgres | ApiEngine::AuroraPostgresql => &[EngineProgram::Postgres],
         }
     }
 
     /// The database server that runs this major version of the API engine.
     #[must_use]
-    pub fn program_of(self, major: &str) -> Program {
+    pub fn program_of(self, major: &str) -> EngineProgram {
         let has_own = self == ApiEngine::Mysql && major != MYSQL_MAJOR;
         if has_own {
-            Program::Mysql
+            EngineProgram::Mysql
         } else {
             self.packaged_program()
         }
@@ -166,43 +172,43 @@ impl ApiEngine {
 
     /// The database server from Debian's packages that is enough for a host to run this API engine.
     #[must_use]
-    pub fn packaged_program(self) -> Program {
+    pub fn packaged_program(self) -> EngineProgram {
         let programs = self.programs();
         programs[programs.len() - 1]
     }
 }
 
-impl From<Flavour> for Program {
-    fn from(flavour: Flavour) -> Program {
+impl From<Flavour> for EngineProgram {
+    fn from(flavour: Flavour) -> EngineProgram {
         match flavour {
-            Flavour::Mariadb => Program::Mariadb,
-            Flavour::Mysql => Program::Mysql,
+            Flavour::Mariadb => EngineProgram::Mariadb,
+            Flavour::Mysql => EngineProgram::Mysql,
         }
     }
 }
 
-impl Program {
+impl EngineProgram {
     /// The database server that an API engine version runs on.
     #[must_use]
-    pub fn of_version(engine_version: &str) -> Program {
+    pub fn of_version(engine_version: &str) -> EngineProgram {
         if engine_version.contains(MYSQL_MARK) || engine_version.starts_with(AURORA_8_4_BEGINNING) {
-            return Program::Mysql;
+            return EngineProgram::Mysql;
         }
         let stands_for_mysql =
             engine_version.starts_with(AURORA_BEGINNING) || engine_version.contains(MARIADB_MARK);
         if stands_for_mysql {
-            return Program::Mariadb;
+            return EngineProgram::Mariadb;
         }
         let numbers = engine_version.split('.').map(str::parse::<u32>);
         match numbers.collect::<Result<Vec<u32>, _>>() {
             Ok(numbers) if numbers.len() == MYSQL_NUMBERS => {
                 if numbers[0] < MARIADB_FIRST {
-                    Program::Mysql
+                    EngineProgram::Mysql
                 } else {
-                    Program::Mariadb
+                    EngineProgram::Mariadb
                 }
             }
-            _ => Program::Postgres,
+            _ => EngineProgram::Postgres,
         }
     }
 }
@@ -219,7 +225,7 @@ fn aurora_beginning(version: &str) -> Option<&'static str> {
 pub fn aurora_version(reported: &str) -> &str {
     reported
         .split_once(AURORA_MARK)
-        .filter(|_| marked(reported).is_none())
+        .filter(|_| split_program_version(reported).is_none())
         .map_or(reported, |(_, own)| own)
 }
 
@@ -232,11 +238,11 @@ pub fn is_stand_in(engine_version: &str) -> bool {
 /// The database server's own version within an API engine version, as in `10.11.19` or `15.18`.
 #[must_use]
 pub fn program_version(engine_version: &str) -> &str {
-    marked(engine_version).map_or(engine_version, |(_, _, version)| version)
+    split_program_version(engine_version).map_or(engine_version, |(_, _, version)| version)
 }
 
 /// Splits an API engine version that names its database server into AWS's prefix, the separator and the server's own version.
-fn marked(engine_version: &str) -> Option<(&str, &'static str, &str)> {
+fn split_program_version(engine_version: &str) -> Option<(&str, &'static str, &str)> {
     let mut marks = [MARIADB_MARK, MYSQL_MARK].into_iter();
     marks.find_map(|mark| {
         let (engine, version) = engine_version.split_once(mark)?;
@@ -247,7 +253,7 @@ fn marked(engine_version: &str) -> Option<(&str, &'static str, &str)> {
 /// The API engine version `recorded`, with the database server's own version in it replaced by `version`.
 #[must_use]
 pub fn with_program_version(recorded: &str, version: &str) -> String {
-    match marked(recorded) {
+    match split_program_version(recorded) {
         Some((engine, mark, _)) => format!("{engine}{mark}{version}"),
         None => version.to_owned(),
     }
@@ -258,14 +264,14 @@ pub fn with_program_version(recorded: &str, version: &str) -> String {
 pub fn matches_version(engine_version: &str, requested: &str) -> bool {
     engine_version == requested
         || major_of(engine_version) == requested
-        || stands_for(engine_version, requested)
+        || can_substitute_for(engine_version, requested)
 }
 
 /// The requested version to report to users, if `engine_version` substitutes for it.
 #[must_use]
 pub fn version_asked(engine_version: &str, requested: Option<&str>) -> Option<String> {
     requested
-        .filter(|requested| stands_for(engine_version, requested))
+        .filter(|requested| can_substitute_for(engine_version, requested))
         .map(str::to_owned)
 }
 
@@ -274,16 +280,16 @@ pub fn version_asked(engine_version: &str, requested: Option<&str>) -> Option<St
 pub fn is_downgrade(reported: &str, requested: &str) -> bool {
     // A version that names its own database server, as when MariaDB substitutes for MySQL, never counts as being downgraded.
     aurora_beginning(reported).is_none()
-        && Program::of_version(reported) != Program::Mariadb
+        && EngineProgram::of_version(reported) != EngineProgram::Mariadb
         && requested != major_of(reported)
         && version_key(requested) < version_key(reported)
 }
 
 /// Whether an installed version can substitute for a requested one of the same major version. Later minor versions only fix bugs,
 /// and MariaDB substitutes for any minor version of MySQL.
-fn stands_for(engine_version: &str, requested: &str) -> bool {
+fn can_substitute_for(engine_version: &str, requested: &str) -> bool {
     if let Some(beginning) = aurora_beginning(engine_version) {
-        return requested.starts_with(beginning) && marked(requested).is_none();
+        return requested.starts_with(beginning) && split_program_version(requested).is_none();
     }
     let is_number = |part: &str| part.parse::<u32>().is_ok();
     let is_minor = requested.contains('.') && requested.split('.').all(is_number);
@@ -302,7 +308,7 @@ pub fn major_of(engine_version: &str) -> &str {
     {
         return major;
     }
-    if Program::of_version(engine_version) != Program::Postgres {
+    if EngineProgram::of_version(engine_version) != EngineProgram::Postgres {
         let last = engine_version.rfind('.').unwrap_or(engine_version.len());
         let is_own = !engine_version.contains(MARIADB_MARK);
         return if is_own {
@@ -339,26 +345,26 @@ mod tests {
     #[test]
     fn a_version_of_mysql_names_its_program() {
         assert_eq!(
-            ApiEngine::AuroraMysql.engine_version(Program::Mariadb, "10.11.19"),
+            ApiEngine::AuroraMysql.engine_version(EngineProgram::Mariadb, "10.11.19"),
             MARIADB
         );
         assert_eq!(with_program_version(MARIADB, "10.11.19"), MARIADB);
-        assert_eq!(Program::of_version(MARIADB), Program::Mariadb);
+        assert_eq!(EngineProgram::of_version(MARIADB), EngineProgram::Mariadb);
         assert_eq!(program_version(MARIADB), "10.11.19");
-        assert_eq!(Program::of_version("15.18"), Program::Postgres);
+        assert_eq!(EngineProgram::of_version("15.18"), EngineProgram::Postgres);
         assert_eq!(program_version("15.18"), "15.18");
     }
 
     #[test]
     fn versions_of_mysql_and_of_mariadb_name_their_program_too() {
-        let mysql = ApiEngine::Mysql.engine_version(Program::Mariadb, "10.11.19");
-        let mariadb = ApiEngine::Mariadb.engine_version(Program::Mariadb, "10.11.19");
+        let mysql = ApiEngine::Mysql.engine_version(EngineProgram::Mariadb, "10.11.19");
+        let mariadb = ApiEngine::Mariadb.engine_version(EngineProgram::Mariadb, "10.11.19");
         assert_eq!(
             (mysql.as_str(), mariadb.as_str()),
             ("8.0.mariadb.10.11.19", "10.11.19")
         );
         for version in [&mysql, &mariadb] {
-            assert_eq!(Program::of_version(version), Program::Mariadb);
+            assert_eq!(EngineProgram::of_version(version), EngineProgram::Mariadb);
             assert_eq!(program_version(version), "10.11.19");
         }
         assert_eq!(
@@ -392,14 +398,14 @@ mod tests {
 
     #[test]
     fn mysqls_own_versions_are_distinguished_from_mariadbs() {
-        let own = ApiEngine::Mysql.engine_version(Program::Mysql, "8.4.2");
+        let own = ApiEngine::Mysql.engine_version(EngineProgram::Mysql, "8.4.2");
         assert_eq!(own, "8.4.2");
-        assert_eq!(Program::of_version(&own), Program::Mysql);
+        assert_eq!(EngineProgram::of_version(&own), EngineProgram::Mysql);
         assert_eq!(program_version(&own), "8.4.2");
         assert_eq!(family_of("mysql", &own), "mysql8.4");
         assert_eq!(family_of("mysql", "8.0.46"), "mysql8.0");
-        assert_eq!(Program::of_version("9.7.4"), Program::Mysql);
-        assert_eq!(Program::of_version("10.6.20"), Program::Mariadb);
+        assert_eq!(EngineProgram::of_version("9.7.4"), EngineProgram::Mysql);
+        assert_eq!(EngineProgram::of_version("10.6.20"), EngineProgram::Mariadb);
         for (requested, fits) in [
             ("8.4", true),
             ("8.4.1", true),
@@ -414,9 +420,9 @@ mod tests {
 
     #[test]
     fn a_clusters_version_distinguishes_mysql_from_mariadb() {
-        let own = ApiEngine::AuroraMysql.engine_version(Program::Mysql, "8.4.2");
+        let own = ApiEngine::AuroraMysql.engine_version(EngineProgram::Mysql, "8.4.2");
         assert_eq!(own, "8.0.mysql_aurora.3.mysql.8.4.2");
-        assert_eq!(Program::of_version(&own), Program::Mysql);
+        assert_eq!(EngineProgram::of_version(&own), EngineProgram::Mysql);
         assert_eq!(program_version(&own), "8.4.2");
         assert_eq!(
             with_program_version(&own, "8.4.3"),

@@ -3,40 +3,43 @@
 //! Pure tables and functions over them. Must not know records, nor any I/O.
 
 mod added_parameters;
-mod audit;
-mod classes;
-mod defaults;
+mod audit_plugin;
+mod default_parameters;
 mod engine;
-mod formula;
-mod libraries;
-mod nearest;
-mod notices;
-mod programs;
-mod rules;
-mod spec;
-mod verifier;
+mod engine_properties;
+mod instance_classes;
+mod parameter_formula;
+mod parameter_rules;
+mod parameter_spec;
+mod password_verifier;
+mod preload_libraries;
+mod version_notices;
+mod version_substitution;
 mod versions;
 
 pub use added_parameters::added_parameters;
-pub use audit::{AUDIT_OPTION, AuditSetting, audit_settings};
-pub use classes::{InstanceClass, all_classes, find_class};
-pub use defaults::{ParameterDefault, find_aurora_default, find_default, parameter_defaults};
-pub use engine::{
-    AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, Program, aurora_version, family_of, is_downgrade,
-    is_stand_in, major_of, matches_version, program_version, version_asked, with_program_version,
+pub use audit_plugin::{AUDIT_OPTION, AuditSetting, audit_settings};
+pub use default_parameters::{
+    ParameterDefault, find_aurora_default, find_default, parameter_defaults,
 };
-pub use formula::{FormulaError, evaluate, is_formula};
-pub use libraries::{LIBRARIES_NOT_OFFERED, PRELOAD_LIBRARIES, PreloadLibrary};
-pub use nearest::{nearest, requested_major, split_family};
-pub use notices::{lacks_modules, version_notice};
-pub use programs::Traits;
-pub use rules::postgres::{
+pub use engine::{
+    AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, EngineProgram, aurora_version, family_of,
+    is_downgrade, is_stand_in, major_of, matches_version, program_version, version_asked,
+    with_program_version,
+};
+pub use engine_properties::EngineProperties;
+pub use instance_classes::{InstanceClass, all_classes, find_class};
+pub use parameter_formula::{FormulaError, evaluate, is_formula};
+pub use parameter_rules::postgres::{
     ACCEPTED_PASSWORDS, FORCE_SSL, LOGICAL_REPLICATION, RESTRICTED_PASSWORDS,
     lends_admin_privileges,
 };
-pub use rules::{Rule, is_aws_name, rule_of};
-pub use spec::{ParameterContext, ParameterSpec};
-pub use verifier::PasswordVerifier;
+pub use parameter_rules::{ParameterRule, is_aws_name, rule_of};
+pub use parameter_spec::{ParameterContext, ParameterSpec};
+pub use password_verifier::PasswordVerifier;
+pub use preload_libraries::{LIBRARIES_NOT_OFFERED, PRELOAD_LIBRARIES, PreloadLibrary};
+pub use version_notices::{lacks_modules, version_notice};
+pub use version_substitution::{nearest, requested_major, split_family};
 pub use versions::{
     is_major_upgrade, is_minor_upgrade, is_of_other_format, series_of, version_for, version_key,
 };

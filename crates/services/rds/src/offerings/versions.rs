@@ -1,6 +1,6 @@
 //! Orders engine versions, and decides which versions can run each other's data.
 
-use crate::offerings::{ApiEngine, Program, major_of, program_version};
+use crate::offerings::{ApiEngine, EngineProgram, major_of, program_version};
 
 /// The order of versions: the numbers in them, so that 15.10 comes after 15.9.
 #[must_use]
@@ -12,14 +12,14 @@ pub fn version_key(version: &str) -> Vec<u64> {
 }
 
 /// The version components that determine the data format: the first for PostgreSQL, and the first two for MySQL and MariaDB.
-fn series(program: Program, version: &str) -> Vec<u64> {
+fn series(program: EngineProgram, version: &str) -> Vec<u64> {
     let numbers = program.traits().series_numbers;
     version_key(version).into_iter().take(numbers).collect()
 }
 
 /// A version's series as text, as in `15` or `10.11`.
 #[must_use]
-pub fn series_of(program: Program, version: &str) -> String {
+pub fn series_of(program: EngineProgram, version: &str) -> String {
     let numbers = series(program, version).into_iter();
     numbers
         .map(|number| number.to_string())
@@ -31,7 +31,7 @@ pub fn series_of(program: Program, version: &str) -> String {
 /// newest with the same data format, even if older. None if there is none.
 #[must_use]
 pub fn version_for<'v>(
-    program: Program,
+    program: EngineProgram,
     recorded: &str,
     present: impl IntoIterator<Item = &'v str>,
 ) -> Option<&'v str> {
@@ -45,9 +45,9 @@ pub fn version_for<'v>(
 /// Whether `to` is a later version that runs the data of `from` without conversion.
 #[must_use]
 pub fn is_minor_upgrade(from: &str, to: &str) -> bool {
-    let program = Program::of_version(from);
+    let program = EngineProgram::of_version(from);
     let series = |version| series(program, program_version(version));
-    program == Program::of_version(to)
+    program == EngineProgram::of_version(to)
         && series(from) == series(to)
         && major_of(from) == major_of(to)
         && version_key(to) > version_key(from)
@@ -57,11 +57,11 @@ pub fn is_minor_upgrade(from: &str, to: &str) -> bool {
 /// upgrades only from the previous LTS release.
 #[must_use]
 pub fn is_major_upgrade(engine: &str, from: &str, to: &str) -> bool {
-    let program = Program::of_version(from);
+    let program = EngineProgram::of_version(from);
     let mut steps = program.traits().upgrade_steps.iter();
     let [older, newer] = [from, to].map(|version| major_of(program_version(version)));
     let skips = steps.any(|(major, next)| older == *major && newer != *next);
-    program == Program::of_version(to)
+    program == EngineProgram::of_version(to)
         && !skips
         && is_of_other_format(engine, from, to)
         && version_key(program_version(to)) >= version_key(program_version(from))
@@ -78,7 +78,7 @@ pub fn is_of_other_format(engine: &str, one: &str, other: &str) -> bool {
     if one.split('.').take(2).ne(other.split('.').take(2)) {
         return true;
     }
-    let [one, other] = [one, other].map(|version| (Program::of_version(version), version));
+    let [one, other] = [one, other].map(|version| (EngineProgram::of_version(version), version));
     let series = |(program, version)| series(program, program_version(version));
     let is_full = |(_, version): (_, &str)| program_version(version) != version;
     is_full(one) && is_full(other) && series(one) != series(other)
@@ -91,8 +91,8 @@ mod tests {
     /// Columns: program, recorded version, installed versions, chosen version.
     #[test]
     fn data_is_run_by_the_recorded_version_or_the_newest_that_can() {
-        use Program::{Mariadb, Postgres};
-        let table: [(Program, &str, &[&str], Option<&str>); 10] = [
+        use EngineProgram::{Mariadb, Postgres};
+        let table: [(EngineProgram, &str, &[&str], Option<&str>); 10] = [
             (Postgres, "15.18", &["15.18"], Some("15.18")),
             (Postgres, "15.18", &["17.5", "15.19"], Some("15.19")),
             (Postgres, "15.18", &["15.20", "15.19"], Some("15.20")),

@@ -1,17 +1,17 @@
 //! An instance, a Multi-AZ DB cluster or an Aurora cluster, as a proxy sees it.
 
 use quorate_base::Epoch;
-use quorate_control::{CatalogError, Stored, View};
+use quorate_control::{CatalogError, StoredRecord, View};
 
 use super::drain::reader_id;
 use crate::clusters::model::Cluster;
-use crate::clusters::records::{member_endpoint_id, reader_endpoint_id, writer_endpoint_id};
-use crate::model::{Desired, Instance, Order, id_of_cluster, reported_name};
+use crate::clusters::transitions::{member_endpoint_id, reader_endpoint_id, writer_endpoint_id};
+use crate::model::{DesiredState, Instance, InstanceOperation, id_of_cluster, reported_name};
 
 /// The instance or cluster behind a DB proxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the others are as in its record")]
-pub struct Database {
+pub struct ProxyTargetDatabase {
     pub name: String,
     pub resource_id: String,
     pub is_cluster: bool,
@@ -19,12 +19,12 @@ pub struct Database {
     /// Whether it is a cluster that follows another, so that even its writer only serves reads.
     pub is_secondary: bool,
     pub engine_version: String,
-    pub desired: Desired,
+    pub desired: DesiredState,
     pub epoch: Epoch,
     /// Whether this is a serverless database that pauses when it has no connections.
     pub pauses: bool,
     /// The database's DB instances.
-    pub members: Vec<DatabaseMember>,
+    pub members: Vec<ProxyTargetInstance>,
     /// The ids of this database's instances that DB proxies must keep draining. Each is either about to reboot, or has a drain that
     /// its agent will end.
     pub rebooting: Vec<String>,
@@ -33,15 +33,18 @@ pub struct Database {
 /// One DB instance of the database behind a DB proxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[allow(missing_docs, reason = "they are as in its record")]
-pub struct DatabaseMember {
+pub struct ProxyTargetInstance {
     pub name: String,
     pub is_writer: bool,
     pub is_paused: bool,
 }
 
-impl Database {
+impl ProxyTargetDatabase {
     /// The database with this resource id.
-    pub fn find(view: &View, resource_id: &str) -> Result<Option<Database>, CatalogError> {
+    pub fn find(
+        view: &View,
+        resource_id: &str,
+    ) -> Result<Option<ProxyTargetDatabase>, CatalogError> {
         let instance = view
             .lookup(resource_id, |it: &Instance| it.resource_id == resource_id)?
             .pop();
@@ -49,8 +52,8 @@ impl Database {
             .lookup(resource_id, |it: &Cluster| it.resource_id == resource_id)?
             .pop();
         Ok(instance
-            .map(Database::of_instance)
-            .or(cluster.map(Database::of_cluster)))
+            .map(ProxyTargetDatabase::of_instance)
+            .or(cluster.map(ProxyTargetDatabase::of_cluster)))
     }
 
     /// Looks up the DB instance or cluster with this identifier, which must be in lower case.
@@ -58,19 +61,21 @@ impl Database {
         view: &View,
         name: &str,
         is_cluster: bool,
-    ) -> Result<Option<Database>, CatalogError> {
+    ) -> Result<Option<ProxyTargetDatabase>, CatalogError> {
         let found = if is_cluster {
             view.read(name)?
-                .map(Database::of_cluster)
-                .or(view.read(&id_of_cluster(name))?.map(Database::of_instance))
+                .map(ProxyTargetDatabase::of_cluster)
+                .or(view
+                    .read(&id_of_cluster(name))?
+                    .map(ProxyTargetDatabase::of_instance))
         } else {
-            view.read(name)?.map(Database::of_instance)
+            view.read(name)?.map(ProxyTargetDatabase::of_instance)
         };
         Ok(found.filter(|it| it.name == name))
     }
 
-    fn of_instance(Stored { id, record, .. }: Stored<Instance>) -> Database {
-        let member = |name: &String, is_writer| DatabaseMember {
+    fn of_instance(StoredRecord { id, record, .. }: StoredRecord<Instance>) -> ProxyTargetDatabase {
+        let member = |name: &String, is_writer| ProxyTargetInstance {
             name: name.clone(),
             is_writer,
             is_paused: false,
@@ -92,9 +97,10 @@ impl Database {
             .topology
             .followers()
             .map(|node| reader_id(&record.resource_id, node));
-        let primary = (record.order == Some(Order::Reboot)).then(|| record.resource_id.clone());
+        let primary =
+            (record.order == Some(InstanceOperation::Reboot)).then(|| record.resource_id.clone());
         let rebooting = readers.chain(primary).collect();
-        Database {
+        ProxyTargetDatabase {
             name: reported_name(&id).to_owned(),
             is_cluster: record.cluster.is_some(),
             is_read_replica: record.source.is_some(),
@@ -109,13 +115,13 @@ impl Database {
         }
     }
 
-    fn of_cluster(Stored { id, record, .. }: Stored<Cluster>) -> Database {
-        let members = record.members.iter().map(|(name, it)| DatabaseMember {
+    fn of_cluster(StoredRecord { id, record, .. }: StoredRecord<Cluster>) -> ProxyTargetDatabase {
+        let members = record.members.iter().map(|(name, it)| ProxyTargetInstance {
             name: name.clone(),
             is_writer: record.is_writer(name),
             is_paused: it.is_paused(),
         });
-        Database {
+        ProxyTargetDatabase {
             name: id,
             is_cluster: true,
             is_read_replica: false,

@@ -9,10 +9,10 @@
 use std::net::SocketAddr;
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
-use quorate_control::{Catalog, CatalogError, Plan, Record, Txn, View, key_of};
+use quorate_control::{Catalog, CatalogError, PlannedChange, Record, Txn, View, key_of};
 use serde::{Deserialize, Serialize};
 
-use super::{Database, Proxy, ProxyGateway};
+use super::{GatewayProxyReport, Proxy, ProxyTargetDatabase};
 use crate::clusters::model::{Cluster, ClusterMember};
 use crate::model::Instance;
 
@@ -28,7 +28,7 @@ const EXPIRY_MS: u64 = RENEW_MS + 2_000;
 
 /// A planned failover or reboot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Interruption {
+pub struct PlannedInterruption {
     /// The resource id of an instance or a cluster.
     pub database: String,
     /// The database's epoch before the planned failover or reboot.
@@ -43,41 +43,41 @@ pub struct Interruption {
 /// A request that DB proxies drain their transactions before a planned failover or reboot. Id in the catalog: the resource id of
 /// the database, or of the instance that reboots.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Drain {
+pub struct ProxyDrainRequest {
     /// The planned failover or reboot.
-    pub interruption: Interruption,
+    pub interruption: PlannedInterruption,
     /// When the drain was requested.
     pub since: UnixMillis,
 }
 
-impl Record for Drain {
+impl Record for ProxyDrainRequest {
     const TABLE: &'static str = "rds/drain";
     const VERSION: u32 = 1;
 }
 
 /// Whether DB proxies have drained, so that a planned failover or reboot may begin.
 #[derive(Debug)]
-pub enum Clearance {
+pub enum ProxyDrainStatus {
     /// The planned failover or reboot may begin.
     Granted,
     /// The failover or reboot must wait for DB proxies to drain. The plan, if any, requests that drain from the gateways.
-    Pending(Option<Plan>),
+    Pending(Option<PlannedChange>),
 }
 
 pub(super) fn reader_id(resource_id: &str, node: &NodeId) -> String {
     format!("{resource_id}:{node}")
 }
 
-impl Interruption {
+impl PlannedInterruption {
     /// A failover of an instance or a Multi-AZ DB cluster, whose readers then follow another writer.
-    pub(crate) fn failover(instance: &Instance) -> Interruption {
+    pub(crate) fn failover(instance: &Instance) -> PlannedInterruption {
         let servers = instance
             .topology
             .members
             .values()
             .filter_map(|member| member.address)
             .collect();
-        Interruption {
+        PlannedInterruption {
             database: instance.resource_id.clone(),
             epoch: instance.topology.epoch,
             servers,
@@ -86,31 +86,31 @@ impl Interruption {
     }
 
     /// The interruption that a reboot of this instance's primary causes for DB proxies.
-    pub fn reboot(instance: &Instance) -> Interruption {
+    pub fn reboot(instance: &Instance) -> PlannedInterruption {
         let servers = Vec::from_iter(
             instance
                 .topology
                 .primary_member()
                 .and_then(|member| member.address),
         );
-        Interruption {
+        PlannedInterruption {
             servers,
             reboot_of: Some(instance.resource_id.clone()),
-            ..Interruption::failover(instance)
+            ..PlannedInterruption::failover(instance)
         }
     }
 
     /// The interruption that restarting the reader on this node causes for DB proxies; none unless it serves a Multi-AZ DB cluster.
     /// The reader's agent ends the drain with `finish`.
-    pub fn reader(instance: &Instance, node: &NodeId) -> Option<Interruption> {
+    pub fn reader(instance: &Instance, node: &NodeId) -> Option<PlannedInterruption> {
         let member = instance
             .cluster
             .as_ref()
             .and(instance.topology.members.get(node))?;
-        Some(Interruption {
+        Some(PlannedInterruption {
             servers: vec![member.address?],
             reboot_of: Some(reader_id(&instance.resource_id, node)),
-            ..Interruption::failover(instance)
+            ..PlannedInterruption::failover(instance)
         })
     }
 
@@ -118,12 +118,12 @@ impl Interruption {
     pub fn of_members<'a>(
         cluster: &Cluster,
         members: impl IntoIterator<Item = &'a ClusterMember>,
-    ) -> Interruption {
+    ) -> PlannedInterruption {
         let servers = members
             .into_iter()
             .filter_map(|member| member.address)
             .collect();
-        Interruption {
+        PlannedInterruption {
             database: cluster.resource_id.clone(),
             epoch: cluster.epoch,
             servers,
@@ -133,70 +133,74 @@ impl Interruption {
 
     /// The interruption that an unrequested restart of an Aurora reader causes for DB proxies. The reader's agent ends the drain
     /// with `finish`.
-    pub fn of_reader(cluster: &Cluster, member: &ClusterMember, node: &NodeId) -> Interruption {
-        Interruption {
+    pub fn of_reader(
+        cluster: &Cluster,
+        member: &ClusterMember,
+        node: &NodeId,
+    ) -> PlannedInterruption {
+        PlannedInterruption {
             reboot_of: Some(reader_id(&member.resource_id, node)),
-            ..Interruption::of_members(cluster, [member])
+            ..PlannedInterruption::of_members(cluster, [member])
         }
     }
 
     /// Whether DB proxies have drained, so that this failover or reboot may begin. Unreadable records do not delay it.
-    pub fn clearance(&self, view: &View, now: UnixMillis) -> Clearance {
+    pub fn clearance(&self, view: &View, now: UnixMillis) -> ProxyDrainStatus {
         self.decide(view, now).unwrap_or_else(|error| {
             tracing::error!(%error, "a planned change does not wait for proxies");
-            Clearance::Granted
+            ProxyDrainStatus::Granted
         })
     }
 
-    fn decide(&self, view: &View, now: UnixMillis) -> Result<Clearance, CatalogError> {
+    fn decide(&self, view: &View, now: UnixMillis) -> Result<ProxyDrainStatus, CatalogError> {
         if view
             .table::<Proxy>()?
             .indexed(&self.database)
             .next()
             .is_none()
         {
-            return Ok(Clearance::Granted);
+            return Ok(ProxyDrainStatus::Granted);
         }
         let id = self.id();
         let announced = view
-            .read::<Drain>(id)?
+            .read::<ProxyDrainRequest>(id)?
             .map(|it| it.record)
             .filter(|it| it.interruption == *self && now.millis_since(it.since) < RENEW_MS);
-        let Some(Drain { since, .. }) = announced else {
+        let Some(ProxyDrainRequest { since, .. }) = announced else {
             let txn = Txn::new().put(
                 id,
-                &Drain {
+                &ProxyDrainRequest {
                     interruption: self.clone(),
                     since: now,
                 },
             );
-            return Ok(Clearance::Pending(Some(Plan {
+            return Ok(ProxyDrainStatus::Pending(Some(PlannedChange {
                 txn,
                 what: format!("{id}: proxies drain"),
             })));
         };
-        let have_reported = ProxyGateway::alive(view, now)?
+        let have_reported = GatewayProxyReport::alive(view, now)?
             .iter()
             .all(|it| it.record.drained.get(id) == Some(&since));
         Ok(if have_reported || now.millis_since(since) >= GO_AHEAD_MS {
-            Clearance::Granted
+            ProxyDrainStatus::Granted
         } else {
-            Clearance::Pending(None)
+            ProxyDrainStatus::Pending(None)
         })
     }
 
     /// Asks DB proxies to drain for this failover or reboot, if needed. Returns true once it may begin. Agents call this.
     pub async fn request(&self, catalog: &Catalog) -> Result<bool, CatalogError> {
         match self.clearance(catalog.view(), UnixMillis::now()) {
-            Clearance::Granted => Ok(true),
-            Clearance::Pending(Some(plan)) => catalog.commit(plan.txn).await.map(|_| false),
-            Clearance::Pending(None) => Ok(false),
+            ProxyDrainStatus::Granted => Ok(true),
+            ProxyDrainStatus::Pending(Some(plan)) => catalog.commit(plan.txn).await.map(|_| false),
+            ProxyDrainStatus::Pending(None) => Ok(false),
         }
     }
 
     /// Ends the DB proxies' drain for this failover or reboot, if there is one.
     pub async fn finish(&self, catalog: &Catalog) -> Result<(), CatalogError> {
-        if let Some(stored) = catalog.view().read::<Drain>(self.id())? {
+        if let Some(stored) = catalog.view().read::<ProxyDrainRequest>(self.id())? {
             catalog.commit(Txn::new().remove(&stored)).await?;
         }
         Ok(())
@@ -208,14 +212,14 @@ impl Interruption {
 
     /// The catalog key prefix to watch while waiting for proxies to drain.
     pub fn inputs() -> String {
-        key_of::<ProxyGateway>("")
+        key_of::<GatewayProxyReport>("")
     }
 }
 
-impl Drain {
+impl ProxyDrainRequest {
     /// Whether this drain still keeps DB proxies from starting transactions on the affected servers.
-    pub fn is_in_force(&self, database: &Database, now: UnixMillis) -> bool {
-        let Interruption {
+    pub fn is_in_force(&self, database: &ProxyTargetDatabase, now: UnixMillis) -> bool {
+        let PlannedInterruption {
             database: id,
             epoch,
             reboot_of,
@@ -233,13 +237,16 @@ impl Drain {
     }
 
     /// Plans the removal of DB proxy drain requests that have ended.
-    pub(crate) fn plan_removals(view: &View, now: UnixMillis) -> Result<Vec<Plan>, CatalogError> {
+    pub(crate) fn plan_removals(
+        view: &View,
+        now: UnixMillis,
+    ) -> Result<Vec<PlannedChange>, CatalogError> {
         let mut plans = Vec::new();
-        for stored in view.list::<Drain>()? {
-            if !Database::find(view, &stored.record.interruption.database)?
+        for stored in view.list::<ProxyDrainRequest>()? {
+            if !ProxyTargetDatabase::find(view, &stored.record.interruption.database)?
                 .is_some_and(|it| stored.record.is_in_force(&it, now))
             {
-                plans.push(Plan {
+                plans.push(PlannedChange {
                     txn: Txn::new().remove(&stored),
                     what: format!("{}: the drain is over", stored.id),
                 });

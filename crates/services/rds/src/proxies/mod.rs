@@ -4,12 +4,13 @@
 
 mod database;
 mod drain;
-mod gateway;
+mod gateway_report;
 mod proxy;
 
-pub use database::{Database, DatabaseMember};
-pub use drain::{Clearance, Drain, Interruption};
-pub use gateway::{Health, ProxyGateway};
+pub use database::{ProxyTargetDatabase, ProxyTargetInstance};
+pub use drain::{PlannedInterruption, ProxyDrainRequest, ProxyDrainStatus};
+pub use gateway_report::{GatewayProxyReport, ProxyTargetHealth};
 pub use proxy::{
-    EngineFamily, Network, Proxy, ProxyAuth, ProxyEndpoint, TargetGroup, is_proxy_endpoint,
+    EngineFamily, Proxy, ProxyAuth, ProxyEndpoint, ProxyNetworkSettings, TargetGroup,
+    is_proxy_endpoint,
 };

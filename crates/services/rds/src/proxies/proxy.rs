@@ -7,9 +7,9 @@ use quorate_control::Txn;
 use quorate_control::{CatalogError, EndpointAddress, Record, View};
 use serde::{Deserialize, Serialize};
 
-use super::Database;
+use super::ProxyTargetDatabase;
 use crate::model::Tag;
-use crate::offerings::Program;
+use crate::offerings::EngineProgram;
 
 /// A DB proxy. Id in the catalog: its name, in lower case.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,14 +74,14 @@ pub struct ProxyEndpoint {
     pub created_at: UnixMillis,
     pub at: EndpointAddress,
     pub is_read_only: bool,
-    pub network: Network,
+    pub network: ProxyNetworkSettings,
     pub tags: Vec<Tag>,
 }
 
 /// A proxy endpoint's network settings. The VPC and the subnets are only stored, since a region has one network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "they are AWS's members")]
-pub struct Network {
+pub struct ProxyNetworkSettings {
     pub vpc: String,
     pub subnets: Vec<String>,
     pub security_groups: Vec<String>,
@@ -90,7 +90,10 @@ pub struct Network {
 impl EngineFamily {
     /// The proxy engine family for an instance's or cluster's engine version.
     pub fn of_version(engine_version: &str) -> EngineFamily {
-        if Program::of_version(engine_version).traits().greets_first {
+        if EngineProgram::of_version(engine_version)
+            .traits()
+            .greets_first
+        {
             EngineFamily::Mysql
         } else {
             EngineFamily::Postgresql
@@ -141,11 +144,11 @@ impl Proxy {
     }
 
     /// The database behind the proxy, if one is registered and still exists.
-    pub fn database(&self, view: &View) -> Result<Option<Database>, CatalogError> {
+    pub fn database(&self, view: &View) -> Result<Option<ProxyTargetDatabase>, CatalogError> {
         self.group
             .database
             .as_ref()
-            .map_or(Ok(None), |id| Database::find(view, id))
+            .map_or(Ok(None), |id| ProxyTargetDatabase::find(view, id))
     }
 
     /// Adds to `txn` that the DB proxies of the database `from` get the database `to` as their target. Both are resource ids.

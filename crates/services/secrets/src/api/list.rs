@@ -1,25 +1,25 @@
 //! `ListSecrets`.
 
-use quorate_wire::frame::{Pager, Refusal, by_position};
+use quorate_wire::frame::{ApiCallError, Pager, by_position};
 use serde_json::{Value, json};
 
 use quorate_wire::client::{text, texts};
 
-use super::OwnSecret;
-use super::service::Request;
-use crate::managed::Secret;
+use super::UserSecret;
+use super::service::SecretsRequest;
+use crate::managed::MasterUserSecret;
 
-impl Request<'_> {
+impl SecretsRequest<'_> {
     /// The request's pagination. Without `MaxResults` there is one page.
-    pub(super) fn pager(&self) -> Result<Pager, Refusal> {
+    pub(super) fn pager(&self) -> Result<Pager, ApiCallError> {
         Pager::new(
             self.input.max_results.within(1..=100)?.unwrap_or(u64::MAX),
             &self.input.next_token,
         )
     }
 
-    pub(super) fn list(&self) -> Result<Value, Refusal> {
-        let secrets = self.catalog.view().list::<Secret>()?;
+    pub(super) fn list(&self) -> Result<Value, ApiCallError> {
+        let secrets = self.catalog.view().list::<MasterUserSecret>()?;
         let entries = secrets
             .iter()
             .map(|secret| self.entry(&secret.id, &secret.record));
@@ -28,7 +28,7 @@ impl Request<'_> {
         let own = self
             .catalog
             .view()
-            .select(|secret: &OwnSecret| shows_deleted || secret.goes_at.is_none())?;
+            .select(|secret: &UserSecret| shows_deleted || secret.goes_at.is_none())?;
         entries.extend(
             own.iter()
                 .map(|stored| self.own_entry(stored, "SecretVersionsToStages")),
@@ -41,7 +41,7 @@ impl Request<'_> {
                 Some("tag-value") => "Tags.Value",
                 Some("owning-service") => "OwningService",
                 _ => {
-                    return Err(Refusal::Invalid(
+                    return Err(ApiCallError::Invalid(
                         "Filter by name, description, tag-key, tag-value or owning-service.".into(),
                     ));
                 }
@@ -69,7 +69,7 @@ impl Request<'_> {
         Ok(json!({ "SecretList": page, "NextToken": next }))
     }
 
-    fn sort(&self, entries: &mut [Value]) -> Result<(), Refusal> {
+    fn sort(&self, entries: &mut [Value]) -> Result<(), ApiCallError> {
         let order = self.input.sort_order.non_empty();
         let time = |entry: &Value, name: &str| entry[name].as_f64().map(f64::to_bits);
         match self.input.sort_by.non_empty() {
@@ -80,7 +80,7 @@ impl Request<'_> {
             }
             Some("name") => entries.sort_by_key(|entry| text(entry, "Name")),
             Some(_) => {
-                return Err(Refusal::Invalid(
+                return Err(ApiCallError::Invalid(
                     "Sort by name, created-date or last-changed-date.".into(),
                 ));
             }

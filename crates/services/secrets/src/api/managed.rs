@@ -2,26 +2,26 @@
 
 use std::time::Duration;
 
-use quorate_wire::frame::{Refusal, Reply, by_position, date, require};
+use quorate_wire::frame::{ApiCallError, Reply, by_position, date, require};
 use serde_json::{Map, Value, json};
 
 use quorate_base::{Arn, UnixMillis};
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_kms::require_usable;
 
-use super::refusal;
-use super::service::{CURRENT, PREVIOUS, Request};
+use super::errors;
+use super::service::{CURRENT, PREVIOUS, SecretsRequest};
 use crate::api::model::Op;
-use crate::databases::Database;
-use crate::managed::{Secret, SecretVersion, name_of};
-use crate::schedule::Schedule;
+use crate::databases::OwningDatabase;
+use crate::managed::{MasterUserSecret, SecretVersion, name_of};
+use crate::schedule::RotationSchedule;
 
 const PENDING: &str = "AWSPENDING";
 /// For so long after a rotation, readers wait for the new password rather than get one that is about to stop working.
 const ROTATION_WAIT_MS: u64 = 5_000;
 const POLL_PAUSE: Duration = Duration::from_millis(20);
 
-impl Request<'_> {
+impl SecretsRequest<'_> {
     pub(super) async fn answer_managed(&self, operation: Op) -> Reply {
         match operation {
             Op::GetSecretValue => self.value().await,
@@ -29,13 +29,13 @@ impl Request<'_> {
             Op::ListSecretVersionIds => self.versions().await,
             Op::GetResourcePolicy => self.policy().await,
             Op::RotateSecret => self.rotate().await,
-            Op::CancelRotateSecret => self.reschedule(Schedule::default()).await,
+            Op::CancelRotateSecret => self.reschedule(RotationSchedule::default()).await,
             Op::TagResource | Op::UntagResource => self.change_tags().await,
-            other => self.secret().await.and(Err(refusal::not_offered(other))),
+            other => self.secret().await.and(Err(errors::not_offered(other))),
         }
     }
 
-    fn database(&self, secret: &str) -> Result<Option<Database>, Refusal> {
+    fn database(&self, secret: &str) -> Result<Option<OwningDatabase>, ApiCallError> {
         Ok(self.service.databases.find(self.catalog.view(), secret)?)
     }
 
@@ -59,21 +59,21 @@ impl Request<'_> {
     }
 
     /// The secret that the request names: by its name, its ARN, or its ARN without the random suffix.
-    pub(super) async fn secret(&self) -> Result<Stored<Secret>, Refusal> {
+    pub(super) async fn secret(&self) -> Result<StoredRecord<MasterUserSecret>, ApiCallError> {
         let requested = self.input.secret_id.text().ok_or_else(|| {
-            Refusal::Invalid("You must provide a value for the SecretId parameter.".into())
+            ApiCallError::Invalid("You must provide a value for the SecretId parameter.".into())
         })?;
         let requested = requested.strip_prefix(&self.arn("")).unwrap_or(requested);
-        let secrets = self.catalog.list::<Secret>().await?;
+        let secrets = self.catalog.list::<MasterUserSecret>().await?;
         let mut secrets = secrets.into_iter();
         secrets
             .find(|secret| secret.id == requested || name_of(&secret.id) == requested)
-            .ok_or_else(refusal::not_found)
+            .ok_or_else(errors::not_found)
     }
 
     /// Finds the master password secret that the request names. Also returns whether its database has yet to apply the newest
     /// password.
-    async fn staged(&self) -> Result<(Stored<Secret>, bool), Refusal> {
+    async fn staged(&self) -> Result<(StoredRecord<MasterUserSecret>, bool), ApiCallError> {
         let secret = self.secret().await?;
         let is_pending = secret.record.previous.is_some()
             && self
@@ -82,11 +82,11 @@ impl Request<'_> {
         Ok((secret, is_pending))
     }
 
-    async fn value(&self) -> Result<Value, Refusal> {
+    async fn value(&self) -> Result<Value, ApiCallError> {
         let stage = self.input.version_stage.text();
         let version = self.input.version_id.text();
         let waits = version.is_none() && stage != Some(PENDING);
-        let (Stored { id, record, .. }, is_pending) = loop {
+        let (StoredRecord { id, record, .. }, is_pending) = loop {
             let (secret, is_pending) = self.staged().await?;
             // Use the absolute difference: another host's clock may be ahead.
             let age_ms = UnixMillis::now().0.abs_diff(secret.record.changed_at.0);
@@ -96,7 +96,7 @@ impl Request<'_> {
             tokio::time::sleep(POLL_PAUSE).await;
         };
         require_usable(self.catalog.view(), record.key.as_deref())
-            .map_err(refusal::of_decryption)?;
+            .map_err(errors::of_decryption)?;
         let mut versions = versions(&record, is_pending);
         let found = versions.find(|(name, known)| {
             version.is_none_or(|requested| requested == known.id)
@@ -104,7 +104,7 @@ impl Request<'_> {
                     requested == *name
                 })
         });
-        let (stage, version) = found.ok_or_else(refusal::no_version)?;
+        let (stage, version) = found.ok_or_else(errors::no_version)?;
         let value = json!({ "username": record.username, "password": version.password });
         Ok(json!({
             "ARN": self.arn(&id),
@@ -116,8 +116,8 @@ impl Request<'_> {
         }))
     }
 
-    async fn describe(&self) -> Result<Value, Refusal> {
-        let (Stored { id, record, .. }, is_pending) = self.staged().await?;
+    async fn describe(&self) -> Result<Value, ApiCallError> {
+        let (StoredRecord { id, record, .. }, is_pending) = self.staged().await?;
         let stages: Map<String, Value> = versions(&record, is_pending)
             .map(|(stage, version)| (version.id.clone(), json!([stage])))
             .collect();
@@ -126,7 +126,7 @@ impl Request<'_> {
         Ok(described)
     }
 
-    pub(super) fn entry(&self, id: &str, record: &Secret) -> Result<Value, Refusal> {
+    pub(super) fn entry(&self, id: &str, record: &MasterUserSecret) -> Result<Value, ApiCallError> {
         let mut tags = vec![json!({ "Key": "aws:secretsmanager:owningService", "Value": "rds" })];
         if let Some(database) = self.database(id)? {
             let owner = Arn {
@@ -162,8 +162,8 @@ impl Request<'_> {
         Ok(entry)
     }
 
-    async fn versions(&self) -> Result<Value, Refusal> {
-        let (Stored { id, record, .. }, is_pending) = self.staged().await?;
+    async fn versions(&self) -> Result<Value, ApiCallError> {
+        let (StoredRecord { id, record, .. }, is_pending) = self.staged().await?;
         let listed: Vec<Value> = versions(&record, is_pending)
             .map(|(stage, version)| json!({ "VersionId": version.id, "VersionStages": [stage] }))
             .collect();
@@ -173,16 +173,16 @@ impl Request<'_> {
         )
     }
 
-    async fn policy(&self) -> Result<Value, Refusal> {
+    async fn policy(&self) -> Result<Value, ApiCallError> {
         let id = self.secret().await?.id;
         Ok(json!({ "ARN": self.arn(&id), "Name": name_of(&id) }))
     }
 
     /// `RotateSecret`: stores the request's rotation rules, and changes the password unless those come with `RotateImmediately`
     /// false.
-    async fn rotate(&self) -> Result<Value, Refusal> {
-        let schedule = Schedule::read(self.input.rotation_rules.get())
-            .map_err(|why| Refusal::Invalid(why.into()))?;
+    async fn rotate(&self) -> Result<Value, ApiCallError> {
+        let schedule = RotationSchedule::read(self.input.rotation_rules.get())
+            .map_err(|why| ApiCallError::Invalid(why.into()))?;
         let waits = self.input.rotate_immediately.get() == Some(&false);
         let kept = match schedule {
             Some(schedule) => Some(self.reschedule(schedule).await?),
@@ -195,7 +195,7 @@ impl Request<'_> {
     }
 
     /// Sets the secret's rotation schedule. A secret that RDS manages always has one.
-    async fn reschedule(&self, schedule: Schedule) -> Result<Value, Refusal> {
+    async fn reschedule(&self, schedule: RotationSchedule) -> Result<Value, ApiCallError> {
         retry(|| async {
             let secret = self.secret().await?;
             let mut record = secret.record.clone();
@@ -208,16 +208,16 @@ impl Request<'_> {
         .await
     }
 
-    fn named(&self, id: &str, record: &Secret) -> Value {
+    fn named(&self, id: &str, record: &MasterUserSecret) -> Value {
         json!({ "ARN": self.arn(id), "Name": name_of(id), "VersionId": record.current.id })
     }
 
     /// Generates a new password for the secret, and requests that its instance or cluster apply it.
-    async fn change_password(&self) -> Result<Value, Refusal> {
+    async fn change_password(&self) -> Result<Value, ApiCallError> {
         retry(|| async {
             let secret = self.secret().await?;
             require_usable(self.catalog.view(), secret.record.key.as_deref())
-                .map_err(refusal::of_encryption)?;
+                .map_err(errors::of_encryption)?;
             let rotated = secret.record.rotated();
             let order = self.service.databases.set_password(
                 self.catalog.view(),
@@ -227,7 +227,7 @@ impl Request<'_> {
             self.catalog
                 .commit(
                     order
-                        .ok_or_else(refusal::not_found)?
+                        .ok_or_else(errors::not_found)?
                         .replace(&secret, &rotated),
                 )
                 .await?;
@@ -239,7 +239,7 @@ impl Request<'_> {
 
 /// The versions of a secret with their stages.
 fn versions(
-    secret: &Secret,
+    secret: &MasterUserSecret,
     is_pending: bool,
 ) -> impl Iterator<Item = (&'static str, &SecretVersion)> {
     let stages = if is_pending {

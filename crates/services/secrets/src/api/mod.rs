@@ -1,13 +1,13 @@
 //! The API of Secrets Manager: JSON 1.1.
 
+mod errors;
 mod list;
 mod managed;
 mod model;
-mod own;
 mod permissions;
-mod refusal;
 mod service;
+mod user_secrets;
 
-pub(crate) use own::OwnSecret;
-pub use own::tables;
 pub use service::SecretsService;
+pub(crate) use user_secrets::UserSecret;
+pub use user_secrets::tables;

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use quorate_wire::access::keys;
-use quorate_wire::frame::{Member, Refusal};
+use quorate_wire::access::condition_keys;
+use quorate_wire::frame::{ApiCallError, Member};
 use quorate_wire::model::Operations;
 use serde_json::{Value, json};
 
-use quorate_kms::Via;
-use quorate_wire::access::{Demand, Need};
+use quorate_kms::CallingService;
+use quorate_wire::access::{AllowRequirement, RequiredPermission};
 use quorate_wire::client::text;
 
-use super::service::{CURRENT, Request};
+use super::service::{CURRENT, SecretsRequest};
 use crate::api::model::Op;
 
 fn tags(list: Option<&Value>) -> BTreeMap<String, String> {
@@ -21,10 +21,10 @@ fn tags(list: Option<&Value>) -> BTreeMap<String, String> {
         .collect()
 }
 
-impl Request<'_> {
+impl SecretsRequest<'_> {
     /// The description of the secret that the call is authorized on. A secret that does not exist gets question marks for the
     /// random suffix of its ARN.
-    async fn authorized_entry(&self, operation: Op) -> Result<Value, Refusal> {
+    async fn authorized_entry(&self, operation: Op) -> Result<Value, ApiCallError> {
         let absent = |member: &Member<String>| {
             let name = member.text().unwrap_or_default();
             json!({ "ARN": if name.starts_with("arn:") { name.to_owned() } else { self.arn(&format!("{name}-??????")) } })
@@ -37,13 +37,19 @@ impl Request<'_> {
         }
         match self.secret().await {
             Ok(secret) => self.entry(&secret.id, &secret.record),
-            Err(Refusal::NotFound(_) | Refusal::Invalid(_)) => Ok(absent(&self.input.secret_id)),
+            Err(ApiCallError::NotFound(_) | ApiCallError::Invalid(_)) => {
+                Ok(absent(&self.input.secret_id))
+            }
             Err(why) => Err(why),
         }
     }
 
     /// The permissions that the caller needs on the secret's current KMS key, and on the new key that the request names.
-    fn key_needs(&self, operation: Op, entry: &Value) -> Result<Vec<Need>, Refusal> {
+    fn key_needs(
+        &self,
+        operation: Op,
+        entry: &Value,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         const WRITE: &[&str] = &["GenerateDataKey", "Decrypt"];
         let writes = [
             &self.input.kms_key_id,
@@ -63,7 +69,7 @@ impl Request<'_> {
         let key = own.as_ref().map_or(entry["KmsKeyId"].as_str(), |own| {
             own.record.bound_key.as_deref()
         });
-        let via = Via {
+        let via = CallingService {
             service: "secretsmanager",
             context: &[("SecretARN", arn.as_str())],
         };
@@ -73,7 +79,7 @@ impl Request<'_> {
             && self.input.kms_key_id.get().is_none()
         {
             for need in present.iter_mut().filter(|it| it.action == "kms:Decrypt") {
-                need.demand = Demand::NoDeny;
+                need.demand = AllowRequirement::NoDeny;
             }
         }
         Ok([
@@ -89,11 +95,14 @@ impl Request<'_> {
         .concat())
     }
 
-    pub(super) async fn needs(&self, operation: Op) -> Result<Vec<Need>, Refusal> {
+    pub(super) async fn needs(
+        &self,
+        operation: Op,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         let action = format!("secretsmanager:{}", operation.name());
         let input = self.input;
         if operation == Op::ListSecrets {
-            return Ok(vec![Need::new(action, "*")]);
+            return Ok(vec![RequiredPermission::new(action, "*")]);
         }
         let entry = self.authorized_entry(operation).await?;
         let arn = text(&entry, "ARN");
@@ -101,42 +110,52 @@ impl Request<'_> {
         let reads_current = operation == Op::GetSecretValue && input.version_id.get().is_none();
         let rotates = operation == Op::RotateSecret;
         let key_arn = quorate_kms::key_arn(self.catalog.view(), input.kms_key_id.non_empty())?;
-        let need = Need::new(action, &arn)
+        let need = RequiredPermission::new(action, &arn)
             .resource_tags(&own_tags)
-            .tags(keys::secretsmanager::ResourceTag, &own_tags)
-            .key(keys::secretsmanager::SecretId, [arn])
+            .tags(condition_keys::secretsmanager::ResourceTag, &own_tags)
+            .key(condition_keys::secretsmanager::SecretId, [arn])
             .key(
-                keys::secretsmanager::VersionStage,
+                condition_keys::secretsmanager::VersionStage,
                 input
                     .version_stage
                     .text()
                     .or(reads_current.then_some(CURRENT)),
             )
-            .key(keys::secretsmanager::Name, input.name.get())
-            .key(keys::secretsmanager::Description, input.description.get())
-            .key(keys::secretsmanager::KmsKeyId, input.kms_key_id.get())
-            .key(keys::secretsmanager::KmsKeyArn, key_arn)
+            .key(condition_keys::secretsmanager::Name, input.name.get())
             .key(
-                keys::secretsmanager::ModifyRotationRules,
+                condition_keys::secretsmanager::Description,
+                input.description.get(),
+            )
+            .key(
+                condition_keys::secretsmanager::KmsKeyId,
+                input.kms_key_id.get(),
+            )
+            .key(condition_keys::secretsmanager::KmsKeyArn, key_arn)
+            .key(
+                condition_keys::secretsmanager::ModifyRotationRules,
                 rotates.then(|| input.rotation_rules.get().is_some()),
             )
             .key(
-                keys::secretsmanager::RotateImmediately,
+                condition_keys::secretsmanager::RotateImmediately,
                 rotates.then(|| input.rotate_immediately.cloned().unwrap_or(true)),
             )
-            .key(keys::secretsmanager::VersionId, input.version_id.get())
             .key(
-                keys::secretsmanager::RecoveryWindowInDays,
+                condition_keys::secretsmanager::VersionId,
+                input.version_id.get(),
+            )
+            .key(
+                condition_keys::secretsmanager::RecoveryWindowInDays,
                 input.recovery_window_in_days.get(),
             )
             .key(
-                keys::secretsmanager::ForceDeleteWithoutRecovery,
+                condition_keys::secretsmanager::ForceDeleteWithoutRecovery,
                 input.force_delete_without_recovery.get(),
             );
         let mut own = self.tag_change()?.needs(need);
         if operation == Op::CreateSecret {
-            let tagged =
-                |need: Need| need.created_with_request_tags(keys::secretsmanager::ResourceTag);
+            let tagged = |need: RequiredPermission| {
+                need.created_with_request_tags(condition_keys::secretsmanager::ResourceTag)
+            };
             own = own.into_iter().map(tagged).collect();
         }
         Ok([own, self.key_needs(operation, &entry)?].concat())

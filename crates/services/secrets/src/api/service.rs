@@ -3,17 +3,20 @@
 use std::collections::BTreeMap;
 
 use http::StatusCode;
-use quorate_wire::access::Need;
+use quorate_wire::access::RequiredPermission;
 use quorate_wire::error::bad;
-use quorate_wire::frame::{Api, Codes, Format, Output, Parsed, Refusal, Reply, TagChange};
+use quorate_wire::frame::{
+    ApiCallError, ApiFormat, ErrorCodeTable, FrameworkApi, OperationOutput, ParsedCall, Reply,
+    TagChange,
+};
 
 use quorate_base::RegionName;
 use quorate_control::{Catalog, retry};
-use quorate_wire::service::{Call, Side};
+use quorate_wire::service::{LocalOrUpstream, VerifiedCall};
 
-use super::OwnSecret;
+use super::UserSecret;
 use crate::api::model::{Input, Op};
-use crate::databases::Databases;
+use crate::databases::DatabaseLookup;
 use crate::managed::arn;
 
 pub(super) const CURRENT: &str = "AWSCURRENT";
@@ -22,24 +25,24 @@ pub(super) const PREVIOUS: &str = "AWSPREVIOUS";
 /// Secrets Manager, in all regions that this gateway serves.
 pub struct SecretsService {
     regions: BTreeMap<RegionName, Catalog>,
-    pub(super) databases: &'static dyn Databases,
+    pub(super) databases: &'static dyn DatabaseLookup,
     pub(super) is_forwarded: bool,
 }
 
 /// The context of one Secrets Manager call to one region.
-pub(super) struct Request<'a> {
+pub(super) struct SecretsRequest<'a> {
     pub(super) service: &'a SecretsService,
-    pub(super) call: &'a Call,
+    pub(super) call: &'a VerifiedCall,
     pub(super) catalog: &'a Catalog,
     pub(super) input: &'a Input,
 }
 
-impl Request<'_> {
+impl SecretsRequest<'_> {
     pub(super) fn arn(&self, id: &str) -> String {
         arn(&self.call.region, &self.call.account, id)
     }
 
-    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, Refusal> {
+    pub(super) fn tag_change(&self) -> Result<TagChange<'_>, ApiCallError> {
         TagChange::read(&self.input.tags, &self.input.tag_keys)
     }
 
@@ -57,7 +60,7 @@ impl SecretsService {
     /// Creates the service. `is_forwarded` says whether another endpoint has the secrets that these regions lack.
     pub fn new(
         regions: impl IntoIterator<Item = (RegionName, Catalog)>,
-        databases: &'static dyn Databases,
+        databases: &'static dyn DatabaseLookup,
         is_forwarded: bool,
     ) -> SecretsService {
         SecretsService {
@@ -67,15 +70,18 @@ impl SecretsService {
         }
     }
 
-    fn read<'a>(&'a self, parsed: &'a Parsed<'a, Self>) -> Result<Request<'a>, Refusal> {
+    fn read<'a>(
+        &'a self,
+        parsed: &'a ParsedCall<'a, Self>,
+    ) -> Result<SecretsRequest<'a>, ApiCallError> {
         let call = parsed.call;
         let unserved = || {
-            Refusal::coded(
+            ApiCallError::coded(
                 "InvalidRequestException",
                 format!("This gateway does not serve {}.", call.region),
             )
         };
-        Ok(Request {
+        Ok(SecretsRequest {
             service: self,
             call,
             catalog: self.regions.get(&call.region).ok_or_else(unserved)?,
@@ -86,31 +92,31 @@ impl SecretsService {
     /// Reads a parsed call, after bringing the catalog view up to date.
     async fn read_fresh<'a>(
         &'a self,
-        parsed: &'a Parsed<'a, Self>,
-    ) -> Result<Request<'a>, Refusal> {
+        parsed: &'a ParsedCall<'a, Self>,
+    ) -> Result<SecretsRequest<'a>, ApiCallError> {
         let request = self.read(parsed)?;
-        request.catalog.read::<OwnSecret>("").await?;
+        request.catalog.read::<UserSecret>("").await?;
         Ok(request)
     }
 }
 
 quorate_wire::into_service!(SecretsService);
 
-impl Api for SecretsService {
+impl FrameworkApi for SecretsService {
     const SIGNING_NAME: &'static str = "secretsmanager";
     const TARGET: Option<&'static str> = Some("secretsmanager.");
-    const FORMAT: Format = Format::Json11;
-    const CODES: Codes = Codes {
+    const FORMAT: ApiFormat = ApiFormat::Json11;
+    const CODES: ErrorCodeTable = ErrorCodeTable {
         unreadable: bad("SerializationException"),
         bad_token: bad("InvalidNextTokenException"),
         conflict: bad("ResourceExistsException"),
         unavailable: (StatusCode::INTERNAL_SERVER_ERROR, "InternalServiceError"),
-        ..Codes::with_invalid("InvalidParameterException")
+        ..ErrorCodeTable::with_invalid("InvalidParameterException")
     };
     type Op = Op;
     type Input = Input;
 
-    fn route(&self, parsed: &Parsed<'_, Self>) -> Side {
+    fn route(&self, parsed: &ParsedCall<'_, Self>) -> LocalOrUpstream {
         let input = &parsed.input;
         let name = input.secret_id.text().and_then(|id| id.rsplit(':').next());
         // Secrets created here before Secrets Manager was forwarded to another endpoint are still served here.
@@ -119,22 +125,28 @@ impl Api for SecretsService {
             Ok(Some(_))
         );
         if is_own || name.is_some_and(|name| name.starts_with("rds!")) {
-            Side::Here
+            LocalOrUpstream::Here
         } else if parsed.operation == Op::ListSecrets
             && input.next_token.get().is_none()
             && input.filters.items().is_empty()
         {
-            Side::Both("SecretList")
+            LocalOrUpstream::Both("SecretList")
         } else {
-            Side::There
+            LocalOrUpstream::There
         }
     }
 
-    async fn permissions(&self, parsed: &Parsed<'_, Self>) -> Result<Vec<Need>, Refusal> {
+    async fn permissions(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<Vec<RequiredPermission>, ApiCallError> {
         self.read_fresh(parsed).await?.needs(parsed.operation).await
     }
 
-    async fn perform(&self, parsed: &Parsed<'_, Self>) -> Result<Output, Refusal> {
+    async fn perform(
+        &self,
+        parsed: &ParsedCall<'_, Self>,
+    ) -> Result<OperationOutput, ApiCallError> {
         retry(|| async {
             self.read_fresh(parsed)
                 .await?
@@ -142,6 +154,6 @@ impl Api for SecretsService {
                 .await
         })
         .await
-        .map(Output::Json)
+        .map(OperationOutput::Json)
     }
 }

@@ -6,7 +6,7 @@ use super::*;
 
 /// A condition as a tree, with everything in parentheses when it is written.
 #[derive(Debug, Clone)]
-enum Model {
+enum ConditionModel {
     Compare(&'static str, String, String),
     Between(String, String, String),
     In(String, Vec<String>),
@@ -14,30 +14,32 @@ enum Model {
     Missing(String),
     BeginsWith(String, String),
     Contains(String, String),
-    Not(Box<Model>),
-    And(Box<Model>, Box<Model>),
-    Or(Box<Model>, Box<Model>),
+    Not(Box<ConditionModel>),
+    And(Box<ConditionModel>, Box<ConditionModel>),
+    Or(Box<ConditionModel>, Box<ConditionModel>),
 }
 
-impl Model {
+impl ConditionModel {
     fn text(&self) -> String {
         match self {
-            Model::Compare(operator, a, b) => format!("{a} {operator} {b}"),
-            Model::Between(a, low, high) => format!("{a} BETWEEN {low} AND {high}"),
-            Model::In(a, list) => format!("{a} IN ({})", list.join(", ")),
-            Model::Exists(a) => format!("attribute_exists({a})"),
-            Model::Missing(a) => format!("attribute_not_exists({a})"),
-            Model::BeginsWith(a, b) => format!("begins_with({a}, {b})"),
-            Model::Contains(a, b) => format!("contains({a}, {b})"),
-            Model::Not(a) => format!("NOT {}", a.wrapped()),
-            Model::And(a, b) => format!("{} AND {}", a.wrapped(), b.wrapped()),
-            Model::Or(a, b) => format!("{} OR {}", a.wrapped(), b.wrapped()),
+            ConditionModel::Compare(operator, a, b) => format!("{a} {operator} {b}"),
+            ConditionModel::Between(a, low, high) => format!("{a} BETWEEN {low} AND {high}"),
+            ConditionModel::In(a, list) => format!("{a} IN ({})", list.join(", ")),
+            ConditionModel::Exists(a) => format!("attribute_exists({a})"),
+            ConditionModel::Missing(a) => format!("attribute_not_exists({a})"),
+            ConditionModel::BeginsWith(a, b) => format!("begins_with({a}, {b})"),
+            ConditionModel::Contains(a, b) => format!("contains({a}, {b})"),
+            ConditionModel::Not(a) => format!("NOT {}", a.wrapped()),
+            ConditionModel::And(a, b) => format!("{} AND {}", a.wrapped(), b.wrapped()),
+            ConditionModel::Or(a, b) => format!("{} OR {}", a.wrapped(), b.wrapped()),
         }
     }
 
     fn wrapped(&self) -> String {
         match self {
-            Model::Not(_) | Model::And(..) | Model::Or(..) => format!("({})", self.text()),
+            ConditionModel::Not(_) | ConditionModel::And(..) | ConditionModel::Or(..) => {
+                format!("({})", self.text())
+            }
             leaf => leaf.text(),
         }
     }
@@ -61,26 +63,28 @@ impl Model {
             _ => operator == "<>",
         };
         match self {
-            Model::Compare(operator, a, b) => compare(operator, a, b),
-            Model::Between(a, low, high) => compare(">=", a, low) && compare("<=", a, high),
-            Model::In(a, list) => list.iter().any(|b| compare("=", a, b)),
-            Model::Exists(a) => get(a).is_some(),
-            Model::Missing(a) => get(a).is_none(),
-            Model::BeginsWith(a, b) => match (get(a), get(b)) {
+            ConditionModel::Compare(operator, a, b) => compare(operator, a, b),
+            ConditionModel::Between(a, low, high) => {
+                compare(">=", a, low) && compare("<=", a, high)
+            }
+            ConditionModel::In(a, list) => list.iter().any(|b| compare("=", a, b)),
+            ConditionModel::Exists(a) => get(a).is_some(),
+            ConditionModel::Missing(a) => get(a).is_none(),
+            ConditionModel::BeginsWith(a, b) => match (get(a), get(b)) {
                 (Some(AttributeValue::S(a)), Some(AttributeValue::S(b))) => {
                     a.starts_with(b.as_str())
                 }
                 _ => false,
             },
-            Model::Contains(a, b) => match (get(a), get(b)) {
+            ConditionModel::Contains(a, b) => match (get(a), get(b)) {
                 (Some(AttributeValue::S(a)), Some(AttributeValue::S(b))) => a.contains(b.as_str()),
                 (Some(AttributeValue::SS(a)), Some(AttributeValue::S(b))) => a.contains(b),
                 (Some(AttributeValue::L(a)), Some(b)) => a.contains(b),
                 _ => false,
             },
-            Model::Not(a) => !a.holds(values),
-            Model::And(a, b) => a.holds(values) && b.holds(values),
-            Model::Or(a, b) => a.holds(values) || b.holds(values),
+            ConditionModel::Not(a) => !a.holds(values),
+            ConditionModel::And(a, b) => a.holds(values) && b.holds(values),
+            ConditionModel::Or(a, b) => a.holds(values) || b.holds(values),
         }
     }
 }
@@ -101,22 +105,24 @@ fn path() -> impl Strategy<Value = String> {
     "[pqrtuv]"
 }
 
-fn model() -> impl Strategy<Value = Model> {
+fn model() -> impl Strategy<Value = ConditionModel> {
     let operator = proptest::sample::select(vec!["=", "<>", "<", "<=", ">", ">="]);
     let leaf = prop_oneof![
-        (operator, path(), path()).prop_map(|(o, a, b)| Model::Compare(o, a, b)),
-        (path(), path(), path()).prop_map(|(a, b, c)| Model::Between(a, b, c)),
-        (path(), proptest::collection::vec(path(), 1..4)).prop_map(|(a, b)| Model::In(a, b)),
-        path().prop_map(Model::Exists),
-        path().prop_map(Model::Missing),
-        (path(), path()).prop_map(|(a, b)| Model::BeginsWith(a, b)),
-        (path(), path()).prop_map(|(a, b)| Model::Contains(a, b)),
+        (operator, path(), path()).prop_map(|(o, a, b)| ConditionModel::Compare(o, a, b)),
+        (path(), path(), path()).prop_map(|(a, b, c)| ConditionModel::Between(a, b, c)),
+        (path(), proptest::collection::vec(path(), 1..4))
+            .prop_map(|(a, b)| ConditionModel::In(a, b)),
+        path().prop_map(ConditionModel::Exists),
+        path().prop_map(ConditionModel::Missing),
+        (path(), path()).prop_map(|(a, b)| ConditionModel::BeginsWith(a, b)),
+        (path(), path()).prop_map(|(a, b)| ConditionModel::Contains(a, b)),
     ];
     leaf.prop_recursive(6, 40, 2, |inner| {
         prop_oneof![
-            inner.clone().prop_map(|a| Model::Not(Box::new(a))),
-            (inner.clone(), inner.clone()).prop_map(|(a, b)| Model::And(Box::new(a), Box::new(b))),
-            (inner.clone(), inner).prop_map(|(a, b)| Model::Or(Box::new(a), Box::new(b))),
+            inner.clone().prop_map(|a| ConditionModel::Not(Box::new(a))),
+            (inner.clone(), inner.clone())
+                .prop_map(|(a, b)| ConditionModel::And(Box::new(a), Box::new(b))),
+            (inner.clone(), inner).prop_map(|(a, b)| ConditionModel::Or(Box::new(a), Box::new(b))),
         ]
     })
 }

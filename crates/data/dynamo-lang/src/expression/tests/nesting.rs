@@ -70,7 +70,7 @@ fn deep_calls_are_refused_or_parsed() {
             "if_not_exists(c,".repeat(230),
             ")".repeat(230)
         );
-        let update = Update::parse(&defaults, &mut usual()).unwrap();
+        let update = ParsedUpdate::parse(&defaults, &mut usual()).unwrap();
         let old = item([("b", s("end"))]);
         let after = update.apply(Some(&old), &old).unwrap();
         assert_eq!(after.item["a"], s("end"));

@@ -76,6 +76,6 @@ fn all_must_be_used_in_some_expression_of_the_request() {
         unused(&placeholders),
         "Value provided in ExpressionAttributeValues unused in expressions: keys: {:w}"
     );
-    Update::parse("SET z = :w", &mut placeholders).unwrap();
+    ParsedUpdate::parse("SET z = :w", &mut placeholders).unwrap();
     assert_eq!(placeholders.all_used(), Ok(()));
 }

@@ -32,8 +32,8 @@ fn placeholders() -> Placeholders {
     )
 }
 
-fn update(text: &str, old: Option<&Item>) -> Result<Updated, String> {
-    Update::parse(text, &mut placeholders())
+fn update(text: &str, old: Option<&Item>) -> Result<UpdatedItem, String> {
+    ParsedUpdate::parse(text, &mut placeholders())
         .expect(text)
         .apply(old, &item([("pk", s("1"))]))
         .map_err(|error| error.message)
@@ -261,7 +261,12 @@ fn an_item_that_is_not_there_begins_with_its_key() {
     assert_eq!(update("REMOVE x.y SET a = :v", None).unwrap_err(), PATH);
     assert!(update("REMOVE gone", Some(&sample())).unwrap().stored);
     assert_eq!(update("SET a = pk", None).unwrap().item["a"], s("1"));
-    assert!(Update::default().apply(None, &item([])).unwrap().stored);
+    assert!(
+        ParsedUpdate::default()
+            .apply(None, &item([]))
+            .unwrap()
+            .stored
+    );
 }
 
 #[test]
@@ -319,7 +324,10 @@ fn return_values_hold_the_changed_paths_only() {
 #[test]
 fn an_update_survives_being_sent() {
     let text = "SET a = if_not_exists(l[1].x, :one) + n REMOVE s ADD ns :ns DELETE ss :ab";
-    let update = Update::parse(text, &mut placeholders()).unwrap();
+    let update = ParsedUpdate::parse(text, &mut placeholders()).unwrap();
     let bytes = postcard::to_vec(&update).unwrap();
-    assert_eq!(postcard::from_bytes::<Update>(&bytes).unwrap(), update);
+    assert_eq!(
+        postcard::from_bytes::<ParsedUpdate>(&bytes).unwrap(),
+        update
+    );
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 fn refusal(text: &str) -> String {
-    match Update::parse(text, &mut usual()) {
+    match ParsedUpdate::parse(text, &mut usual()) {
         Ok(_) => format!("accepted: {text}"),
         Err(error) => error
             .message
@@ -164,7 +164,7 @@ fn paths_may_not_clash() {
         "REMOVE l[1], l[2], m.l[1]",
         "SET a = b, b = a",
     ] {
-        Update::parse(text, &mut usual()).expect(text);
+        ParsedUpdate::parse(text, &mut usual()).expect(text);
     }
 }
 
@@ -218,7 +218,7 @@ fn constants_of_the_wrong_type() {
 #[test]
 fn keys_cannot_be_changed() {
     for text in ["SET pk = :s", "REMOVE a, pk.x", "ADD pk :n"] {
-        let update = Update::parse(text, &mut usual()).unwrap();
+        let update = ParsedUpdate::parse(text, &mut usual()).unwrap();
         assert_eq!(
             update.check_keys(["pk", "sk"]).unwrap_err().message,
             "One or more parameter values were invalid: Cannot update attribute pk. This attribute is part of the key",
@@ -226,7 +226,7 @@ fn keys_cannot_be_changed() {
         );
         assert_eq!(update.check_keys(["sk"]), Ok(()));
     }
-    let reads = Update::parse("SET a = pk", &mut usual()).unwrap();
+    let reads = ParsedUpdate::parse("SET a = pk", &mut usual()).unwrap();
     assert_eq!(reads.check_keys(["pk"]), Ok(()));
     let all: Vec<&str> = reads.attributes().map(|p| p.attribute.as_str()).collect();
     assert_eq!(all, ["a", "pk"]);

@@ -3,7 +3,7 @@
 use super::*;
 use crate::{Condition, SortCondition};
 
-fn plan(condition: &str, hash: &[&str], range: &[&str]) -> Result<KeyPlan, String> {
+fn plan(condition: &str, hash: &[&str], range: &[&str]) -> Result<KeyAccessPlan, String> {
     let names = |list: &[&str]| list.iter().map(|&name| name.to_owned()).collect::<Vec<_>>();
     let condition = select(&format!("SELECT * FROM t WHERE {condition}")).condition;
     plan_keys(&condition, &names(hash), &names(range)).map_err(|error| error.message)
@@ -26,7 +26,7 @@ fn full_keys_are_found() {
             2,
         ),
     ] {
-        let Ok(KeyPlan::Items { keys, rest }) = plan(condition, &["pk"], &["sk"]) else {
+        let Ok(KeyAccessPlan::Items { keys, rest }) = plan(condition, &["pk"], &["sk"]) else {
             panic!("{condition}");
         };
         let wanted: Vec<Item> = expected
@@ -41,7 +41,7 @@ fn full_keys_are_found() {
 #[test]
 fn what_is_left_still_means_the_same() {
     let condition = "pk = '1' AND (n = 6 OR n = 5) AND NOT s = 'x' AND n > 1";
-    let Ok(KeyPlan::Items { rest, .. }) = plan(condition, &["pk"], &[]) else {
+    let Ok(KeyAccessPlan::Items { rest, .. }) = plan(condition, &["pk"], &[]) else {
         panic!("no items");
     };
     assert!(rest.eval(Some(&sample())));
@@ -71,7 +71,8 @@ fn partitions_are_found() {
         ("pk = 1 AND NOT sk = 2", None, 1),
         ("pk = 1 AND sk.x = 2", None, 1),
     ] {
-        let Ok(KeyPlan::Partitions { queries, rest }) = plan(condition, &["pk"], &["sk"]) else {
+        let Ok(KeyAccessPlan::Partitions { queries, rest }) = plan(condition, &["pk"], &["sk"])
+        else {
             panic!("{condition}");
         };
         assert_eq!(queries.len(), 1);
@@ -80,7 +81,7 @@ fn partitions_are_found() {
         assert_eq!(queries[0].range, wanted, "{condition}");
         assert_eq!(rest.attributes().count(), left, "{condition}");
     }
-    let Ok(KeyPlan::Partitions { queries, .. }) = plan(
+    let Ok(KeyAccessPlan::Partitions { queries, .. }) = plan(
         "h = 1 AND g IN [1, 2] AND a = 1 AND b = 2",
         &["h", "g"],
         &["a", "b", "c"],
@@ -109,14 +110,14 @@ fn everything_else_is_a_scan() {
     ] {
         assert_eq!(
             plan(condition, &["pk"], &["sk"]),
-            Ok(KeyPlan::Scan),
+            Ok(KeyAccessPlan::Scan),
             "{condition}"
         );
     }
     let no_where = select("SELECT * FROM t").condition;
     assert_eq!(
         plan_keys(&no_where, &["pk".to_owned()], &[]),
-        Ok(KeyPlan::Scan)
+        Ok(KeyAccessPlan::Scan)
     );
     let list = |count: usize| vec!["1"; count].join(",");
     let too_many = "Too many decomposed read operations for a given query.";
@@ -135,18 +136,26 @@ fn everything_else_is_a_scan() {
     );
 }
 
-fn named(condition: &str, naming: Naming) -> Option<NamedItem> {
+fn named(condition: &str, naming: AllowedKeyOperators) -> Option<SingleItemTarget> {
     let condition = select(&format!("SELECT * FROM t WHERE {condition}")).condition;
     named_item(&condition, ["pk", "sk"], naming)
 }
 
 #[test]
 fn one_item_is_named_by_all_of_its_key() {
-    let found = named("(pk = 1 AND sk = 2) AND a = 3 AND pk = 1", Naming::Equality).unwrap();
+    let found = named(
+        "(pk = 1 AND sk = 2) AND a = 3 AND pk = 1",
+        AllowedKeyOperators::Equality,
+    )
+    .unwrap();
     assert_eq!(found.key, item([("pk", n("1")), ("sk", n("2"))]));
     assert_eq!(found.rest.attributes().count(), 1);
     assert!(found.doubtful.is_empty());
-    let twice = named("pk = 1 AND sk = 2 AND pk = 3", Naming::Equality).unwrap();
+    let twice = named(
+        "pk = 1 AND sk = 2 AND pk = 3",
+        AllowedKeyOperators::Equality,
+    )
+    .unwrap();
     assert_eq!(twice.doubtful, ["pk"]);
     assert!(!twice.rest.eval(Some(&item([("pk", n("1"))]))));
     for condition in [
@@ -155,17 +164,24 @@ fn one_item_is_named_by_all_of_its_key() {
         "pk = 1 AND sk > 2",
         "pk IN [1] AND sk = 2",
     ] {
-        assert_eq!(named(condition, Naming::Equality), None, "{condition}");
+        assert_eq!(
+            named(condition, AllowedKeyOperators::Equality),
+            None,
+            "{condition}"
+        );
     }
-    let listed = named("pk IN [1] AND sk IN [2]", Naming::OneValue).unwrap();
+    let listed = named("pk IN [1] AND sk IN [2]", AllowedKeyOperators::OneValue).unwrap();
     assert!(listed.rest.is_empty());
-    assert_eq!(named("pk IN [1, 2] AND sk = 2", Naming::OneValue), None);
+    assert_eq!(
+        named("pk IN [1, 2] AND sk = 2", AllowedKeyOperators::OneValue),
+        None
+    );
 }
 
 #[test]
 fn a_condition_is_joined_with_the_items_presence() {
     let present = item([("pk", n("1")), ("a", n("3"))]);
-    let rest = named("pk = 1 AND sk = 2 AND a = 3", Naming::Equality)
+    let rest = named("pk = 1 AND sk = 2 AND a = 3", AllowedKeyOperators::Equality)
         .unwrap()
         .rest;
     assert!(rest.clone().and_exists("pk").eval(Some(&present)));
@@ -186,7 +202,8 @@ fn partition_keys_that_are_joined_by_or_make_no_scan() {
         "(pk = 1 AND sk = 5) OR (a > 1 AND 2 = pk)",
         "a = 1 AND (pk = 1 OR pk = 2)",
     ] {
-        let Ok(KeyPlan::Partitions { queries, rest }) = plan(condition, &["pk"], &["sk"]) else {
+        let Ok(KeyAccessPlan::Partitions { queries, rest }) = plan(condition, &["pk"], &["sk"])
+        else {
             panic!("{condition}");
         };
         let read = Vec::from_iter(queries.iter().map(|query| query.hash[0].1.clone()));

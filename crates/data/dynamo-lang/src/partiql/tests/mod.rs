@@ -1,27 +1,27 @@
 //! Tests of statement semantics, and of AWS's error messages.
 
+mod invalid_statements;
 mod key_plan;
-mod meaning;
-mod refusals;
+mod semantics;
 
 use super::*;
 use crate::Item;
 use crate::expression::values::*;
 
-fn parse(text: &str) -> Statement {
-    Statement::parse(text, &[]).expect(text)
+fn parse(text: &str) -> PartiqlStatement {
+    PartiqlStatement::parse(text, &[]).expect(text)
 }
 
 fn refusal(text: &str) -> String {
-    match Statement::parse(text, &[]) {
+    match PartiqlStatement::parse(text, &[]) {
         Ok(_) => format!("accepted: {text}"),
         Err(error) => error.message,
     }
 }
 
-fn select(text: &str) -> Select {
+fn select(text: &str) -> SelectStatement {
     match parse(text) {
-        Statement::Select(select) => select,
+        PartiqlStatement::Select(select) => select,
         other => panic!("{other:?}"),
     }
 }

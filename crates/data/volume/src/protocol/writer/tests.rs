@@ -1,24 +1,24 @@
 //! Tests of the writer's LSN allocation and completion tracking.
 
-use super::super::history::Cut;
+use super::super::truncation_history::LogTruncation;
 use super::*;
 
-fn writer(groups: u32) -> Writer {
-    let history = CutHistory::default().with(Cut {
+fn writer(groups: u32) -> WriterStateMachine {
+    let history = TruncationHistory::default().with(LogTruncation {
         epoch: VolumeEpoch(1),
         at: Lsn(0),
         start: Lsn(1),
     });
     let group = RecoveredGroup {
-        membership: Membership::first(),
+        membership: GroupMembership::first(),
         tail: Lsn(0),
         reached: BTreeMap::new(),
     };
     let groups = (0..groups).map(|i| (GroupIndex(i), group.clone()));
-    Writer::recovered(history, GroupSizes::even(10), groups.collect())
+    WriterStateMachine::recovered(history, GroupSizes::even(10), groups.collect())
 }
 
-fn all_reach(writer: &mut Writer, group: u32, copies: std::ops::Range<u32>, scl: u64) {
+fn all_reach(writer: &mut WriterStateMachine, group: u32, copies: std::ops::Range<u32>, scl: u64) {
     for copy in copies {
         writer.reached(GroupIndex(group), copy, Lsn(scl));
     }
@@ -36,12 +36,12 @@ fn write_waits_for_the_fourth_copy() {
 
 #[test]
 fn a_writer_that_has_written_nothing_waits_for_nothing() {
-    let history = CutHistory::default().with(Cut {
+    let history = TruncationHistory::default().with(LogTruncation {
         epoch: VolumeEpoch(2),
         at: Lsn(7),
         start: Lsn(2_000_000),
     });
-    let writer = Writer::recovered(history, GroupSizes::even(10), BTreeMap::new());
+    let writer = WriterStateMachine::recovered(history, GroupSizes::even(10), BTreeMap::new());
     assert_eq!((writer.last(), writer.vdl()), (Lsn(7), Lsn(7)));
     assert_eq!(writer.next(), Lsn(2_000_000));
 }
@@ -69,7 +69,7 @@ fn a_doubled_group_needs_both_sets_and_settles_when_the_new_copy_is_filled() {
     let group = GroupIndex(0);
     writer.allocate(PageId(0), true).unwrap();
     all_reach(&mut writer, 0, 0..4, 1);
-    let both = Membership::first().doubled(5, 6).unwrap();
+    let both = GroupMembership::first().begin_replacement(5, 6).unwrap();
     writer.change_membership(group, both);
     writer.allocate(PageId(0), true).unwrap();
     // Copies 0, 1 and 2 acknowledge the record, and so does copy 5, which is being replaced. These four are a write quorum of the
@@ -89,7 +89,7 @@ fn a_replacement_finishes_although_the_new_copy_trails_steady_writes() {
     let group = GroupIndex(0);
     writer.allocate(PageId(0), true).unwrap();
     all_reach(&mut writer, 0, 0..4, 1);
-    let both = Membership::first().doubled(5, 6).unwrap();
+    let both = GroupMembership::first().begin_replacement(5, 6).unwrap();
     writer.change_membership(group, both.clone());
     writer.reached(group, 6, Lsn(0));
     assert!(!writer.is_filled(group), "it lacks an earlier record");
@@ -111,7 +111,10 @@ fn a_replaced_copy_stays_until_the_others_have_what_counted_with_it() {
     // acknowledged its earlier record.
     all_reach(&mut writer, 0, 2..6, 2);
     assert_eq!(writer.vdl(), Lsn(0));
-    writer.change_membership(group, Membership::first().doubled(5, 6).unwrap());
+    writer.change_membership(
+        group,
+        GroupMembership::first().begin_replacement(5, 6).unwrap(),
+    );
     assert!(!writer.is_filled(group));
     writer.reached(group, 6, Lsn(2));
     assert!(writer.is_filled(group));
@@ -121,7 +124,10 @@ fn a_replaced_copy_stays_until_the_others_have_what_counted_with_it() {
 fn an_empty_group_keeps_its_copy_until_the_other_one_is_heard_of() {
     let mut writer = writer(1);
     let group = GroupIndex(0);
-    writer.change_membership(group, Membership::first().doubled(5, 6).unwrap());
+    writer.change_membership(
+        group,
+        GroupMembership::first().begin_replacement(5, 6).unwrap(),
+    );
     assert!(!writer.is_filled(group));
     writer.reached(group, 6, Lsn(0));
     assert!(writer.is_filled(group));
@@ -137,7 +143,7 @@ fn what_stands_above_vdl_is_limited_and_a_consistency_point_always_fits() {
     assert_eq!((writer.vcl(), writer.vdl()), (last, Lsn(0)));
     assert_eq!(writer.space(), 0);
     let refused = writer.allocate(PageId(0), false);
-    assert_eq!(refused, Err(NoLsn::TooFarAhead));
+    assert_eq!(refused, Err(LsnAllocationError::TooFarAhead));
     writer.allocate(PageId(0), true).unwrap();
     assert!(writer.allocate(PageId(0), true).is_err());
     all_reach(&mut writer, 0, 0..4, last.0 + 1);
@@ -158,7 +164,7 @@ fn a_copy_that_comes_back_with_more_than_was_known_counts() {
 fn page_of_a_group_without_segments_gets_no_lsn() {
     let mut writer = writer(1);
     let refused = writer.allocate(PageId(10), true);
-    assert_eq!(refused, Err(NoLsn::NoGroup(GroupIndex(1))));
-    writer.add_group(GroupIndex(1), Membership::first());
+    assert_eq!(refused, Err(LsnAllocationError::NoGroup(GroupIndex(1))));
+    writer.add_group(GroupIndex(1), GroupMembership::first());
     assert!(writer.allocate(PageId(10), true).is_ok());
 }

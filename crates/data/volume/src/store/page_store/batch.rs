@@ -5,25 +5,25 @@ use std::sync::PoisonError;
 
 use fjall::OwnedWriteBatch;
 
-use super::files::{Page, PageFiles};
+use super::files::{PageFiles, PageToAppend};
 use super::index::PageStore;
-use super::rows::{
-    FILE_USAGE, Stored, VersionKey, checksummed_address, checksummed_value, numbered_key,
-    version_key,
+use super::index_rows::{
+    FILE_USAGE, PageIndexValue, PageVersionKey, checksummed_address, checksummed_value,
+    numbered_key, version_key,
 };
-use crate::protocol::{Compressed, Lsn, PageId};
+use crate::protocol::{Lsn, Lz4Bytes, PageId};
 use crate::store::error::StoreError;
 
-pub(in crate::store) struct Batch {
+pub(in crate::store) struct PageStoreBatch {
     /// The index rows other than page versions.
     pub(super) rows: OwnedWriteBatch,
     /// The page versions to write; `None` removes a version.
-    pub(super) versions: BTreeMap<VersionKey, Option<Page>>,
+    pub(super) versions: BTreeMap<PageVersionKey, Option<PageToAppend>>,
 }
 
-impl Batch {
+impl PageStoreBatch {
     /// Adds a page version. Its content must have no trailing zeros.
-    pub(in crate::store) fn put(&mut self, number: u32, page: PageId, lsn: Lsn, bytes: Compressed) {
+    pub(in crate::store) fn put(&mut self, number: u32, page: PageId, lsn: Lsn, bytes: Lz4Bytes) {
         self.versions
             .insert(version_key(number, page, lsn), Some(bytes.into()));
     }
@@ -34,25 +34,30 @@ impl Batch {
 }
 
 impl PageStore {
-    pub(in crate::store) fn batch(&self) -> Batch {
-        Batch {
+    pub(in crate::store) fn batch(&self) -> PageStoreBatch {
+        PageStoreBatch {
             rows: self.db.batch(),
             versions: BTreeMap::new(),
         }
     }
 
-    pub(in crate::store) fn commit(&self, batch: Batch) -> Result<(), StoreError> {
+    pub(in crate::store) fn commit(&self, batch: PageStoreBatch) -> Result<(), StoreError> {
         self.commit_to(&mut self.files(), batch)
     }
 
-    pub(super) fn commit_to(&self, files: &mut PageFiles, batch: Batch) -> Result<(), StoreError> {
-        let Batch { mut rows, versions } = batch;
+    pub(super) fn commit_to(
+        &self,
+        files: &mut PageFiles,
+        batch: PageStoreBatch,
+    ) -> Result<(), StoreError> {
+        let PageStoreBatch { mut rows, versions } = batch;
         let mut pages = Vec::new();
         let mut replaced = Vec::new();
         for (key, page) in versions {
             // Look up the old version's address here, under the lock: space reclamation may have moved the page since the caller
             // saw it.
-            if let Some(Stored::At(old)) = self.version(key)?.map(|version| version.stored) {
+            if let Some(PageIndexValue::At(old)) = self.version(key)?.map(|version| version.stored)
+            {
                 replaced.push(old);
             }
             match page {

@@ -19,23 +19,23 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use quorate_cipher::{Cipher, TRAILER_BYTES};
 
-use super::rows::{Address, VersionKey};
-use crate::protocol::Compressed;
+use super::index_rows::{PageFileAddress, PageVersionKey};
+use crate::protocol::Lz4Bytes;
 
 const HEADER: &[u8; 12] = b"QvolPage\x03\0\0\0";
-const ENTRY_HEADER_BYTES: usize = size_of::<VersionKey>() + size_of::<u32>();
+const ENTRY_HEADER_BYTES: usize = size_of::<PageVersionKey>() + size_of::<u32>();
 const SUFFIX: &str = ".pages";
 
 /// A page to be appended to a page file. A relocated page keeps its checksum, so corruption stays detectable.
-pub(super) struct Page {
+pub(super) struct PageToAppend {
     pub(super) bytes: Bytes,
     pub(super) plain_bytes: usize,
-    pub(super) moved_from: Option<Address>,
+    pub(super) moved_from: Option<PageFileAddress>,
 }
 
-impl Page {
+impl PageToAppend {
     /// Appends the encrypted page to `out`, and returns the checksum to store in its index row.
-    fn put(&self, out: &mut Vec<u8>, key: &VersionKey, cipher: &Cipher) -> u64 {
+    fn put(&self, out: &mut Vec<u8>, key: &PageVersionKey, cipher: &Cipher) -> u64 {
         if let Some(old) = self.moved_from.filter(|old| old.is_encrypted) {
             out.put_slice(&self.bytes);
             return old.checksum;
@@ -54,9 +54,9 @@ impl Page {
     }
 }
 
-impl From<Compressed> for Page {
-    fn from(page: Compressed) -> Page {
-        Page {
+impl From<Lz4Bytes> for PageToAppend {
+    fn from(page: Lz4Bytes) -> PageToAppend {
+        PageToAppend {
             plain_bytes: page.plain_bytes(),
             moved_from: None,
             bytes: page.0,
@@ -66,24 +66,24 @@ impl From<Compressed> for Page {
 
 /// The total size of a page file's live entries, including their headers. An entry is live while the page index points to it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Live {
+pub(super) struct LivePageBytes {
     pub(super) stored_bytes: u64,
     pub(super) plain_bytes: u64,
 }
 
-impl Live {
+impl LivePageBytes {
     /// Replaces a page file's corrupt count of live entries. It never reaches zero, so the file is never deleted.
-    pub(super) const UNKNOWN: Live = Live {
+    pub(super) const UNKNOWN: LivePageBytes = LivePageBytes {
         stored_bytes: 1 << 40,
         plain_bytes: 0,
     };
 
-    pub(super) fn add(&mut self, address: Address) {
+    pub(super) fn add(&mut self, address: PageFileAddress) {
         self.stored_bytes += (ENTRY_HEADER_BYTES + address.stored_bytes) as u64;
         self.plain_bytes += (ENTRY_HEADER_BYTES + address.plain_bytes) as u64;
     }
 
-    pub(super) fn remove(&mut self, address: Address) {
+    pub(super) fn remove(&mut self, address: PageFileAddress) {
         let less = |all: u64, bytes| all.saturating_sub((ENTRY_HEADER_BYTES + bytes) as u64);
         self.stored_bytes = less(self.stored_bytes, address.stored_bytes);
         self.plain_bytes = less(self.plain_bytes, address.plain_bytes);
@@ -91,9 +91,9 @@ impl Live {
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct FileUsage {
+pub(super) struct PageFileUsage {
     pub(super) file_bytes: u64,
-    pub(super) live: Live,
+    pub(super) live: LivePageBytes,
     /// Whether corruption keeps some of the file's live pages from being moved. The file then stays until they are replaced.
     pub(super) is_stuck: bool,
     /// Whether the migration to encryption at rest has found this page file to be encrypted already.
@@ -122,7 +122,11 @@ impl PageFolder {
     }
 
     /// Reads a page from its page file; none if the file is missing, too short or corrupt.
-    pub(super) fn read(&self, key: &VersionKey, address: Address) -> io::Result<Option<Bytes>> {
+    pub(super) fn read(
+        &self,
+        key: &PageVersionKey,
+        address: PageFileAddress,
+    ) -> io::Result<Option<Bytes>> {
         let mut bytes = vec![0; address.stored_bytes];
         let file = File::open(self.path(address.file));
         match file.and_then(|file| file.read_exact_at(&mut bytes, address.offset)) {
@@ -132,7 +136,7 @@ impl PageFolder {
                 } else {
                     Some(bytes)
                 };
-                Ok(bytes.and_then(|bytes| Compressed(bytes.into()).plain()))
+                Ok(bytes.and_then(|bytes| Lz4Bytes(bytes.into()).plain()))
             }
             Ok(()) => Ok(None),
             Err(e)
@@ -148,14 +152,14 @@ impl PageFolder {
     }
 
     /// The key, offset and bytes of each entry of a page file, up to the first truncated entry.
-    pub(super) fn entries(&self, file: u32) -> io::Result<Vec<(VersionKey, u64, Bytes)>> {
+    pub(super) fn entries(&self, file: u32) -> io::Result<Vec<(PageVersionKey, u64, Bytes)>> {
         let all = match fs::read(self.path(file)) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => Bytes::new(),
             read => read?.into(),
         };
         let mut rest = all.slice(HEADER.len().min(all.len())..);
         let next = || {
-            let mut key = VersionKey::default();
+            let mut key = PageVersionKey::default();
             rest.try_copy_to_slice(&mut key).ok()?;
             let length = rest.try_get_u32_le().ok()? as usize;
             let offset = (all.len() - rest.len()) as u64;
@@ -169,7 +173,7 @@ impl PageFolder {
 pub(super) struct PageFiles {
     folder: PageFolder,
     file_bytes_max: u64,
-    pub(super) usage: BTreeMap<u32, FileUsage>,
+    pub(super) usage: BTreeMap<u32, PageFileUsage>,
     next_number: u32,
     newest: Option<(u32, File)>,
 }
@@ -178,9 +182,9 @@ impl PageFiles {
     pub(super) fn open(
         folder: PageFolder,
         file_bytes_max: u64,
-        live: Vec<(u32, Live)>,
+        live: Vec<(u32, LivePageBytes)>,
     ) -> io::Result<PageFiles> {
-        let mut usage: BTreeMap<u32, FileUsage> = BTreeMap::new();
+        let mut usage: BTreeMap<u32, PageFileUsage> = BTreeMap::new();
         for (number, live) in live {
             usage.entry(number).or_default().live = live;
         }
@@ -229,7 +233,10 @@ impl PageFiles {
     }
 
     /// Writes and syncs pages, and returns their addresses in the same order.
-    pub(super) fn append(&mut self, pages: &[(VersionKey, Page)]) -> io::Result<Vec<Address>> {
+    pub(super) fn append(
+        &mut self,
+        pages: &[(PageVersionKey, PageToAppend)],
+    ) -> io::Result<Vec<PageFileAddress>> {
         if pages.is_empty() {
             return Ok(Vec::new());
         }
@@ -249,7 +256,7 @@ impl PageFiles {
         for (key, page) in pages {
             out.put_slice(key);
             out.put_u32_le(u32::try_from(page.stored_bytes()).expect("pages are small"));
-            addresses.push(Address {
+            addresses.push(PageFileAddress {
                 file: number,
                 offset: usage.file_bytes + out.len() as u64,
                 stored_bytes: page.stored_bytes(),

@@ -10,18 +10,18 @@ use serde::{Deserialize, Serialize};
 
 use quorate_journal::Database;
 
-use super::batch::Batch;
-use super::files::{Live, PageFiles, PageFolder};
-use super::rows::{
-    FILE_USAGE, LAYER, LAYERS, META, MIGRATED, SUPERSEDED, Stored, VERSION, Version, VersionKey,
-    checksummed_value, number_at, number_of, numbered_key, open_value, read_version,
-    superseded_key, version_key,
+use super::batch::PageStoreBatch;
+use super::files::{LivePageBytes, PageFiles, PageFolder};
+use super::index_rows::{
+    FILE_USAGE, LAYER, LAYERS, META, MIGRATED, PageIndexValue, PageVersion, PageVersionKey,
+    SUPERSEDED, VERSION, checksummed_value, number_at, number_of, numbered_key, open_value,
+    read_version, superseded_key, version_key,
 };
 use crate::protocol::{Lsn, PageId, SegmentId};
+use crate::store::cow_layers::CowLayerStack;
 use crate::store::error::StoreError;
-use crate::store::kept::Kept;
-use crate::store::layers::Layers;
-use crate::store::options::Options;
+use crate::store::options::SegmentStoreOptions;
+use crate::store::readable_lsns::ReadableLsns;
 
 /// The memtable size of the page index. It holds many of the small rows, and bounds the journal that a start replays.
 const MEMTABLE_BYTES: u64 = 16 << 20;
@@ -31,7 +31,7 @@ const REMOVED_ROWS_MAX: usize = 4_096;
 
 /// The stored metadata of a segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::store) struct Meta {
+pub(in crate::store) struct SegmentMetadata {
     pub(in crate::store) id: SegmentId,
     pub(in crate::store) page_bytes: u32,
     pub(in crate::store) coalesced_to: Lsn,
@@ -41,22 +41,22 @@ pub(in crate::store) struct Meta {
 
 /// The key of a page index row that records the LSN at which a page version was superseded, for garbage collection.
 #[derive(Clone, Copy)]
-pub(in crate::store) struct SupersededKey([u8; 29]);
+pub(in crate::store) struct SupersededVersionKey([u8; 29]);
 
-impl SupersededKey {
+impl SupersededVersionKey {
     /// The first possible index key for a copy-on-write layer's page versions that were superseded at the LSN `by` or later.
-    pub(in crate::store) fn first(number: u32, by: Lsn) -> SupersededKey {
-        SupersededKey(superseded_key(number, by, PageId(0), Lsn(0)))
+    pub(in crate::store) fn first(number: u32, by: Lsn) -> SupersededVersionKey {
+        SupersededVersionKey(superseded_key(number, by, PageId(0), Lsn(0)))
     }
 }
 
 /// The result of one garbage collection scan for superseded page versions.
 #[derive(Default)]
-pub(in crate::store) struct Removed {
+pub(in crate::store) struct VersionGcResult {
     pub(in crate::store) rows: usize,
     pub(in crate::store) bytes: u64,
     /// The key at which the next scan for superseded page versions resumes; none once the scan is complete.
-    pub(in crate::store) next: Option<SupersededKey>,
+    pub(in crate::store) next: Option<SupersededVersionKey>,
 }
 
 pub(in crate::store) struct PageStore {
@@ -68,14 +68,14 @@ pub(in crate::store) struct PageStore {
     pub(super) applying: RwLock<()>,
     /// The cursor of the migration to storage format 2: the last page version known to be converted; none once all are. Locked
     /// while space is reclaimed.
-    pub(super) migrated_to: Mutex<Option<VersionKey>>,
+    pub(super) migrated_to: Mutex<Option<PageVersionKey>>,
 }
 
 impl PageStore {
     /// Opens `pages` and `page-files` in the store's folder.
     pub(in crate::store) fn open(
         folder: &Path,
-        options: &Options,
+        options: &SegmentStoreOptions,
     ) -> Result<PageStore, StoreError> {
         let db = Database::open(&folder.join("pages"), |builder| {
             builder
@@ -90,7 +90,7 @@ impl PageStore {
             let (key, value) = row.into_inner()?;
             let count =
                 open_value(&key, &value)?.and_then(|bytes| postcard::from_bytes(bytes).ok());
-            live.push((number_of(&key), count.unwrap_or(Live::UNKNOWN)));
+            live.push((number_of(&key), count.unwrap_or(LivePageBytes::UNKNOWN)));
         }
         let folder = PageFolder::open(&folder.join("page-files"), options.cipher.clone())?;
         let files = PageFiles::open(folder.clone(), options.page_file_bytes, live)?;
@@ -103,7 +103,7 @@ impl PageStore {
             folder,
             files: Mutex::new(files),
             applying: RwLock::default(),
-            migrated_to: Mutex::new(migrates.then(VersionKey::default)),
+            migrated_to: Mutex::new(migrates.then(PageVersionKey::default)),
         })
     }
 
@@ -118,9 +118,9 @@ impl PageStore {
         self.files.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn version(&self, key: VersionKey) -> Result<Option<Version>, StoreError> {
+    pub(super) fn version(&self, key: PageVersionKey) -> Result<Option<PageVersion>, StoreError> {
         let value = self.rows.get(key).map_err(StoreError::from).transpose();
-        or_damaged(key, value.map(|value| Version::decode(key, &value?)))
+        or_damaged(key, value.map(|value| PageVersion::decode(key, &value?)))
     }
 
     /// Reads a page version's bytes, without trailing zeros. Fails with `BadPage` if they are corrupt, and `TooOld` if the version
@@ -128,12 +128,12 @@ impl PageStore {
     pub(in crate::store) fn content(
         &self,
         segment: &SegmentId,
-        version: &Version,
+        version: &PageVersion,
     ) -> Result<Bytes, StoreError> {
         let bytes = match &version.stored {
-            Stored::Inline(bytes) => Some(bytes.clone()),
-            Stored::Damaged => None,
-            Stored::At(address) => match self.folder.read(&version.key, *address)? {
+            PageIndexValue::Inline(bytes) => Some(bytes.clone()),
+            PageIndexValue::Damaged => None,
+            PageIndexValue::At(address) => match self.folder.read(&version.key, *address)? {
                 Some(bytes) => Some(bytes),
                 None => match self.version(version.key)? {
                     Some(same) if same == *version => None,
@@ -160,7 +160,9 @@ impl PageStore {
     }
 
     /// The stored metadata of every segment, by segment number; none where its row is corrupt.
-    pub(in crate::store) fn metas(&self) -> Result<Vec<(u32, Option<Meta>)>, StoreError> {
+    pub(in crate::store) fn metas(
+        &self,
+    ) -> Result<Vec<(u32, Option<SegmentMetadata>)>, StoreError> {
         let mut metas = Vec::new();
         for row in self.rows.prefix([META]) {
             let (key, value) = row.into_inner()?;
@@ -174,7 +176,12 @@ impl PageStore {
         Ok(metas)
     }
 
-    pub(in crate::store) fn put_meta(&self, batch: &mut Batch, number: u32, meta: &Meta) {
+    pub(in crate::store) fn put_meta(
+        &self,
+        batch: &mut PageStoreBatch,
+        number: u32,
+        meta: &SegmentMetadata,
+    ) {
         let key = numbered_key(META, number);
         let content = postcard::to_vec(meta).expect("a row of numbers and names encodes");
         let value = checksummed_value(&key, &content);
@@ -187,7 +194,7 @@ impl PageStore {
         number: u32,
         page: PageId,
         at: Lsn,
-    ) -> Result<Option<Version>, StoreError> {
+    ) -> Result<Option<PageVersion>, StoreError> {
         let from = version_key(number, page, at);
         let to = version_key(number, page, Lsn(0));
         or_damaged(
@@ -205,7 +212,7 @@ impl PageStore {
         &self,
         number: u32,
         from: PageId,
-    ) -> impl Iterator<Item = Result<Version, StoreError>> {
+    ) -> impl Iterator<Item = Result<PageVersion, StoreError>> {
         let from = version_key(number, from, Lsn(u64::MAX));
         let to = version_key(number, PageId(u64::MAX), Lsn(0));
         self.snapshot()
@@ -228,7 +235,7 @@ impl PageStore {
     /// Records that a page version was superseded at `by`, and can be removed once nobody reads below that LSN.
     pub(in crate::store) fn supersede(
         &self,
-        batch: &mut Batch,
+        batch: &mut PageStoreBatch,
         number: u32,
         by: Lsn,
         page: PageId,
@@ -244,14 +251,14 @@ impl PageStore {
     /// starting at the key `from`, and removes those that no reader can see.
     pub(in crate::store) fn remove_superseded(
         &self,
-        batch: &mut Batch,
-        from: SupersededKey,
-        kept: &Kept,
+        batch: &mut PageStoreBatch,
+        from: SupersededVersionKey,
+        kept: &ReadableLsns,
         rows_max: usize,
-    ) -> Result<Removed, StoreError> {
+    ) -> Result<VersionGcResult, StoreError> {
         let number = number_of(&from.0);
         let to = superseded_key(number, kept.oldest, PageId(u64::MAX), Lsn(u64::MAX));
-        let mut removed = Removed::default();
+        let mut removed = VersionGcResult::default();
         let mut seen = HashSet::new();
         for (rows, row) in self.rows.range(from.0..=to).enumerate() {
             let key = row.key()?;
@@ -260,7 +267,7 @@ impl PageStore {
                     .as_ref()
                     .try_into()
                     .expect("keys of one kind have one length");
-                removed.next = Some(SupersededKey(next));
+                removed.next = Some(SupersededVersionKey(next));
                 break;
             }
             let by = Lsn(number_at(&key, 5));
@@ -306,17 +313,25 @@ impl PageStore {
     }
 
     /// A segment's stack of copy-on-write layers; none if its index row is corrupt.
-    pub(in crate::store) fn layers_of(&self, number: u32) -> Result<Option<Layers>, StoreError> {
+    pub(in crate::store) fn layers_of(
+        &self,
+        number: u32,
+    ) -> Result<Option<CowLayerStack>, StoreError> {
         let key = numbered_key(LAYERS, number);
         let Some(value) = self.rows.get(&key)? else {
-            return Ok(Some(Layers::own(number)));
+            return Ok(Some(CowLayerStack::own(number)));
         };
         let content = open_value(&key, &value)?;
         Ok(content.and_then(|bytes| postcard::from_bytes(bytes).ok()))
     }
 
     /// Stores a segment's stack of copy-on-write layers, and registers each layer's number.
-    pub(in crate::store) fn put_layers(&self, batch: &mut Batch, number: u32, layers: &Layers) {
+    pub(in crate::store) fn put_layers(
+        &self,
+        batch: &mut PageStoreBatch,
+        number: u32,
+        layers: &CowLayerStack,
+    ) {
         let key = numbered_key(LAYERS, number);
         let content = postcard::to_vec(layers).expect("a row of numbers encodes");
         batch
@@ -343,11 +358,11 @@ impl PageStore {
         Ok(self.rows.contains_key(numbered_key(LAYER, number))?)
     }
 
-    pub(in crate::store) fn remove_meta(&self, batch: &mut Batch, number: u32) {
+    pub(in crate::store) fn remove_meta(&self, batch: &mut PageStoreBatch, number: u32) {
         batch.rows.remove(&self.rows, numbered_key(META, number));
     }
 
-    pub(in crate::store) fn remove_layers(&self, batch: &mut Batch, number: u32) {
+    pub(in crate::store) fn remove_layers(&self, batch: &mut PageStoreBatch, number: u32) {
         batch.rows.remove(&self.rows, numbered_key(LAYERS, number));
     }
 
@@ -376,7 +391,7 @@ impl PageStore {
                 let mut batch = self.batch();
                 for row in rows.by_ref().take(REMOVED_ROWS_MAX) {
                     let key = row.key()?;
-                    match VersionKey::try_from(&key[..]) {
+                    match PageVersionKey::try_from(&key[..]) {
                         Ok(version) => drop(batch.versions.insert(version, None)),
                         Err(_) => batch.rows.remove(&self.rows, key),
                     }
@@ -391,7 +406,7 @@ impl PageStore {
     #[cfg(test)]
     pub(in crate::store) fn damage(&self, number: u32, page: PageId, lsn: Lsn) {
         let key = version_key(number, page, lsn);
-        let Stored::At(address) = self.version(key).unwrap().unwrap().stored else {
+        let PageIndexValue::At(address) = self.version(key).unwrap().unwrap().stored else {
             return self.damage_row(&key);
         };
         let path = self.folder.path(address.file);
@@ -422,13 +437,13 @@ impl PageStore {
 
 /// Reports an index row that fails the database's own checksum as a corrupt page version.
 fn or_damaged(
-    key: VersionKey,
-    found: Option<Result<Version, StoreError>>,
-) -> Result<Option<Version>, StoreError> {
+    key: PageVersionKey,
+    found: Option<Result<PageVersion, StoreError>>,
+) -> Result<Option<PageVersion>, StoreError> {
     match found {
         Some(Err(StoreError::Pages(fjall::Error::Storage(
             fjall::LsmError::ChecksumMismatch { .. },
-        )))) => Ok(Some(Version::new(key, Stored::Damaged))),
+        )))) => Ok(Some(PageVersion::new(key, PageIndexValue::Damaged))),
         found => found.transpose(),
     }
 }

@@ -9,9 +9,9 @@
 mod batch;
 mod files;
 mod index;
+mod index_rows;
 mod reclaim;
-mod rows;
 
-pub(super) use batch::Batch;
-pub(super) use index::{Meta, PageStore, SupersededKey, with_zeros};
-pub(super) use rows::Version;
+pub(super) use batch::PageStoreBatch;
+pub(super) use index::{PageStore, SegmentMetadata, SupersededVersionKey, with_zeros};
+pub(super) use index_rows::PageVersion;

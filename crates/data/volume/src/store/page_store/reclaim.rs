@@ -5,12 +5,12 @@
 use std::ops::Bound;
 use std::sync::PoisonError;
 
-use super::files::{FileUsage, Page, PageFiles};
+use super::files::{PageFileUsage, PageFiles, PageToAppend};
 use super::index::PageStore;
-use super::rows::{
-    MIGRATED, SUPERSEDED, Stored, VERSION, VersionKey, checksummed_value, read_version,
+use super::index_rows::{
+    MIGRATED, PageIndexValue, PageVersionKey, SUPERSEDED, VERSION, checksummed_value, read_version,
 };
-use crate::protocol::Compressed;
+use crate::protocol::Lz4Bytes;
 use crate::store::error::StoreError;
 
 /// The limit on the page files' total size, as a percentage of the live pages' uncompressed size.
@@ -102,10 +102,11 @@ impl PageStore {
             let mut files = self.files();
             let mut batch = self.batch();
             for (key, offset, bytes) in entries {
-                if let Some(Stored::At(at)) = self.version(*key)?.map(|version| version.stored)
+                if let Some(PageIndexValue::At(at)) =
+                    self.version(*key)?.map(|version| version.stored)
                     && (at.file, at.offset, at.stored_bytes) == (file, *offset, bytes.len())
                 {
-                    let page = Page {
+                    let page = PageToAppend {
                         bytes: bytes.clone(),
                         plain_bytes: at.plain_bytes,
                         moved_from: Some(at),
@@ -120,7 +121,7 @@ impl PageStore {
 
     /// Moves a batch of format 1's inline pages, after the key `after`, into page files. Returns the last key processed; none at
     /// the end.
-    fn migrate(&self, after: VersionKey) -> Result<Option<VersionKey>, StoreError> {
+    fn migrate(&self, after: PageVersionKey) -> Result<Option<PageVersionKey>, StoreError> {
         let mut files = self.files();
         let mut batch = self.batch();
         let from = Bound::Excluded(after.to_vec().max(vec![VERSION]));
@@ -132,10 +133,10 @@ impl PageStore {
         {
             let version = read_version(row)?;
             last = Some(version.key);
-            if let Stored::Inline(bytes) = version.stored {
+            if let PageIndexValue::Inline(bytes) = version.stored {
                 batch
                     .versions
-                    .insert(version.key, Some(Compressed::of(&bytes).into()));
+                    .insert(version.key, Some(Lz4Bytes::of(&bytes).into()));
             }
         }
         self.commit_to(&mut files, batch)?;
@@ -173,7 +174,8 @@ fn sparsest(files: &PageFiles) -> Option<u32> {
     } else {
         SPARSE_PERCENT
     };
-    let live_percent = |usage: &FileUsage| usage.live.stored_bytes * 100 / usage.file_bytes.max(1);
+    let live_percent =
+        |usage: &PageFileUsage| usage.live.stored_bytes * 100 / usage.file_bytes.max(1);
     let (percent, file) = closed()
         .filter(|(_, usage)| !usage.is_stuck || usage.live.stored_bytes == 0)
         .map(|(file, usage)| (live_percent(usage), *file))
@@ -185,10 +187,10 @@ fn sparsest(files: &PageFiles) -> Option<u32> {
 mod tests {
     use fjall::{KeyspaceCreateOptions, KvSeparationOptions};
 
-    use super::super::rows::version_key;
+    use super::super::index_rows::version_key;
     use super::*;
     use crate::protocol::{GroupIndex, Lsn, PageId, SegmentId, VolumeId};
-    use crate::store::Options;
+    use crate::store::SegmentStoreOptions;
 
     #[test]
     fn a_migration_that_is_interrupted_after_any_step_keeps_every_page() {
@@ -218,7 +220,7 @@ mod tests {
             copy: 0,
         };
         for steps in 0..=4 {
-            let store = PageStore::open(folder.path(), &Options::default()).unwrap();
+            let store = PageStore::open(folder.path(), &SegmentStoreOptions::default()).unwrap();
             assert!((0..steps).all(|_| store.reclaim(&mut || ()).unwrap()));
             let read = |version| store.content(&segment, &version).unwrap();
             assert!(
@@ -230,7 +232,7 @@ mod tests {
             );
             store.persist().unwrap();
         }
-        let store = PageStore::open(folder.path(), &Options::default()).unwrap();
+        let store = PageStore::open(folder.path(), &SegmentStoreOptions::default()).unwrap();
         assert!(!store.reclaim(&mut || ()).unwrap());
         assert_eq!(store.rows.blob_file_count(), 0);
     }

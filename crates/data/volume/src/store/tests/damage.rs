@@ -9,7 +9,9 @@ use bytes::Bytes;
 
 use super::super::log_files::LogFiles;
 use super::super::open::read_log;
-use super::super::{Damage, Options, SegmentStore, StoreError, durable_end, scrub_log};
+use super::super::{
+    SegmentDamage, SegmentStore, SegmentStoreOptions, StoreError, durable_end, scrub_log,
+};
 use super::fixture::*;
 use crate::protocol::{Lsn, PageId};
 
@@ -23,10 +25,10 @@ fn place(file: &[u8], wanted: &str) -> usize {
 }
 
 /// A store whose log has three batches. Each ends with a record of segment 1.
-fn three_batches() -> Fixture {
-    let mut fixture = Fixture::with(Options {
+fn three_batches() -> StoreFixture {
+    let mut fixture = StoreFixture::with(SegmentStoreOptions {
         log_file_bytes: 4_096,
-        ..Options::default()
+        ..SegmentStoreOptions::default()
     });
     fixture.append(vec![create(0), create(1), record(1, 1, 0, image("r1-1"))]);
     fixture.append(vec![
@@ -100,7 +102,7 @@ fn lasts_of(log: &Path) -> (Vec<u64>, bool) {
     )
 }
 
-fn goes_on_where_it_was_cut(fixture: &Fixture, torn: &[u8], wanted: [u64; 2]) {
+fn goes_on_where_it_was_cut(fixture: &StoreFixture, torn: &[u8], wanted: [u64; 2]) {
     let after = tempfile::tempdir().unwrap();
     copy_folder(fixture.folder.path(), after.path());
     fs::remove_file(after.path().join(durable_end::FILE)).unwrap();
@@ -121,10 +123,10 @@ fn goes_on_where_it_was_cut(fixture: &Fixture, torn: &[u8], wanted: [u64; 2]) {
 }
 
 /// The data that a reopened store has of one segment: its records' LSNs, its protocol state, and any detected corruption.
-type Findings = (Vec<u64>, Option<Bytes>, Option<Damage>);
+type ReopenedSegmentData = (Vec<u64>, Option<Bytes>, Option<SegmentDamage>);
 
 /// Flips a bit in the log, opens the store three times, and returns the segments' state from each opening.
-fn after_a_flip(fixture: &Fixture, at: usize) -> Vec<Vec<Findings>> {
+fn after_a_flip(fixture: &StoreFixture, at: usize) -> Vec<Vec<ReopenedSegmentData>> {
     let after = tempfile::tempdir().unwrap();
     copy_folder(fixture.folder.path(), after.path());
     let file = log_files(after.path()).pop().unwrap();
@@ -147,7 +149,7 @@ fn a_damaged_record_cuts_its_own_segment() {
     let fixture = three_batches();
     let file = fs::read(log_files(fixture.folder.path()).pop().unwrap()).unwrap();
     for reported in after_a_flip(&fixture, place(&file, "r0-2")) {
-        let damage = Damage {
+        let damage = SegmentDamage {
             intact_to: Lsn(1),
             discards_lost: false,
             state_lost: false,
@@ -163,7 +165,7 @@ fn a_damaged_state_is_reported() {
     let fixture = three_batches();
     let file = fs::read(log_files(fixture.folder.path()).pop().unwrap()).unwrap();
     for reported in after_a_flip(&fixture, place(&file, "state-1")) {
-        let damage = Damage {
+        let damage = SegmentDamage {
             intact_to: Lsn(0),
             discards_lost: true,
             state_lost: true,
@@ -243,7 +245,7 @@ fn reported_damage_is_cleared_by_a_state_entry() {
 
 #[test]
 fn a_missing_file_in_the_middle_is_damage() {
-    let mut fixture = Fixture::small();
+    let mut fixture = StoreFixture::small();
     fixture.append(vec![create(0)]);
     for lsn in 1..=60 {
         fixture.append(vec![record(0, lsn, 0, bytes_at(0, "abc"))]);
@@ -261,7 +263,7 @@ fn a_missing_file_in_the_middle_is_damage() {
 
 #[test]
 fn a_damaged_row_about_a_segment_loses_its_pages_and_is_reported() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     fixture.append(vec![create(0), state(0, "s"), record(0, 1, 0, image("1"))]);
     fixture.coalesce(0, 1, 1);
     fixture.append(vec![record(0, 2, 0, bytes_at(1, "2"))]);
@@ -293,7 +295,7 @@ fn a_file_of_a_later_build_is_refused() {
 
 #[test]
 fn a_record_that_is_damaged_while_the_store_runs_is_reported_and_mended() {
-    let mut fixture = Fixture::small();
+    let mut fixture = StoreFixture::small();
     fixture.append(vec![create(0), record(0, 1, 0, image("damaged"))]);
     fixture.append(vec![record(0, 2, 1, image("sound"))]);
     let file = log_files(fixture.folder.path()).pop().unwrap();
@@ -323,9 +325,9 @@ fn a_record_that_is_damaged_while_the_store_runs_is_reported_and_mended() {
 
 #[test]
 fn healing_may_end_at_any_step() {
-    let mut fixture = Fixture::with(Options {
+    let mut fixture = StoreFixture::with(SegmentStoreOptions {
         log_file_bytes: 400,
-        ..Options::default()
+        ..SegmentStoreOptions::default()
     });
     fixture.append(vec![create(0), create(1), state(1, "kept")]);
     for lsn in 1..=20 {
@@ -344,7 +346,7 @@ fn healing_may_end_at_any_step() {
     for step in (1..=6).chain((7..40).step_by(4)) {
         let after = tempfile::tempdir().unwrap();
         copy_folder(fixture.folder.path(), after.path());
-        let options = Options {
+        let options = SegmentStoreOptions {
             faults: Arc::default(),
             ..fixture.options.clone()
         };

@@ -6,37 +6,41 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::protocol::{
-    Change, GroupIndex, Lsn, PageId, Record, RecordHeader, SegmentId, Span, VolumeEpoch, VolumeId,
+    ChangedByteRange, GroupIndex, Lsn, PageChange, PageId, RecordHeader, RedoRecord, SegmentId,
+    VolumeEpoch, VolumeId,
 };
 
-use super::super::{Entry, Following, FoundSegment, Keep, Options, SegmentStore};
+use super::super::{
+    LsnsToRetain, RecordsAfterLsn, SegmentAtStartup, SegmentStore, SegmentStoreOptions,
+    StoreLogEntry,
+};
 
 pub(super) const PAGE_BYTES: u32 = 64;
 
-pub(super) struct Fixture {
+pub(super) struct StoreFixture {
     pub(super) folder: tempfile::TempDir,
-    pub(super) options: Options,
+    pub(super) options: SegmentStoreOptions,
     store: Option<SegmentStore>,
 }
 
-impl Fixture {
-    pub(super) fn new() -> Fixture {
-        Fixture::with(Options::default())
+impl StoreFixture {
+    pub(super) fn new() -> StoreFixture {
+        StoreFixture::with(SegmentStoreOptions::default())
     }
 
     /// A store with tiny log and page files, short log retention, and no record cache.
-    pub(super) fn small() -> Fixture {
-        Fixture::with(Options {
+    pub(super) fn small() -> StoreFixture {
+        StoreFixture::with(SegmentStoreOptions {
             log_file_bytes: 500,
             log_bytes_kept: 1_500,
             page_file_bytes: 500,
             record_cache_bytes_max: 0,
-            ..Options::default()
+            ..SegmentStoreOptions::default()
         })
     }
 
-    pub(super) fn with(options: Options) -> Fixture {
-        let mut fixture = Fixture {
+    pub(super) fn with(options: SegmentStoreOptions) -> StoreFixture {
+        let mut fixture = StoreFixture {
             folder: tempfile::tempdir().unwrap(),
             options,
             store: None,
@@ -53,7 +57,7 @@ impl Fixture {
         self.store = None;
     }
 
-    pub(super) fn reopen(&mut self) -> Vec<FoundSegment> {
+    pub(super) fn reopen(&mut self) -> Vec<SegmentAtStartup> {
         self.close();
         self.options.faults = Arc::default();
         let (store, found) = open(self.folder.path(), &self.options);
@@ -62,7 +66,7 @@ impl Fixture {
     }
 
     /// Appends entries to the store's log, and waits until they are synced.
-    pub(super) fn append(&self, entries: Vec<Entry>) {
+    pub(super) fn append(&self, entries: Vec<StoreLogEntry>) {
         let position = self.store().append(entries).unwrap();
         self.store().synced_blocking(position).unwrap();
     }
@@ -89,21 +93,24 @@ impl Fixture {
         headers.iter().map(|header| header.lsn.0).collect()
     }
 
-    pub(super) fn records(&self, copy: u32, after: u64) -> Following {
+    pub(super) fn records(&self, copy: u32, after: u64) -> RecordsAfterLsn {
         self.store()
             .records(&segment(copy), Lsn(after), usize::MAX)
             .unwrap()
     }
 }
 
-pub(super) fn keep_from(from: u64) -> Keep {
-    Keep {
+pub(super) fn keep_from(from: u64) -> LsnsToRetain {
+    LsnsToRetain {
         from: Lsn(from),
         points: Vec::new(),
     }
 }
 
-pub(super) fn open(folder: &Path, options: &Options) -> (SegmentStore, Vec<FoundSegment>) {
+pub(super) fn open(
+    folder: &Path,
+    options: &SegmentStoreOptions,
+) -> (SegmentStore, Vec<SegmentAtStartup>) {
     SegmentStore::open(folder, options.clone()).unwrap()
 }
 
@@ -115,22 +122,22 @@ pub(super) fn segment(copy: u32) -> SegmentId {
     }
 }
 
-pub(super) fn create(copy: u32) -> Entry {
-    Entry::Create {
+pub(super) fn create(copy: u32) -> StoreLogEntry {
+    StoreLogEntry::Create {
         segment: segment(copy),
         page_bytes: PAGE_BYTES,
     }
 }
 
-pub(super) fn state(copy: u32, bytes: &'static str) -> Entry {
-    Entry::State {
+pub(super) fn state(copy: u32, bytes: &'static str) -> StoreLogEntry {
+    StoreLogEntry::State {
         segment: segment(copy),
         bytes: Bytes::from(bytes),
     }
 }
 
-pub(super) fn discard(copy: u32, above: u64, below_epoch: u64) -> Entry {
-    Entry::Discard {
+pub(super) fn discard(copy: u32, above: u64, below_epoch: u64) -> StoreLogEntry {
+    StoreLogEntry::Discard {
         segment: segment(copy),
         above: Lsn(above),
         below_epoch: VolumeEpoch(below_epoch),
@@ -138,14 +145,20 @@ pub(super) fn discard(copy: u32, above: u64, below_epoch: u64) -> Entry {
 }
 
 /// Builds a log record of epoch 1 whose predecessor is `lsn - 1`.
-pub(super) fn record(copy: u32, lsn: u64, page: u64, change: Change) -> Entry {
+pub(super) fn record(copy: u32, lsn: u64, page: u64, change: PageChange) -> StoreLogEntry {
     record_of_epoch(copy, lsn, 1, page, change)
 }
 
-pub(super) fn record_of_epoch(copy: u32, lsn: u64, epoch: u64, page: u64, change: Change) -> Entry {
-    Entry::Record {
+pub(super) fn record_of_epoch(
+    copy: u32,
+    lsn: u64,
+    epoch: u64,
+    page: u64,
+    change: PageChange,
+) -> StoreLogEntry {
+    StoreLogEntry::Record {
         segment: segment(copy),
-        record: Record {
+        record: RedoRecord {
             header: RecordHeader {
                 lsn: Lsn(lsn),
                 previous: Lsn(lsn - 1),
@@ -158,15 +171,15 @@ pub(super) fn record_of_epoch(copy: u32, lsn: u64, epoch: u64, page: u64, change
     }
 }
 
-pub(super) fn bytes_at(offset: u32, bytes: &'static str) -> Change {
-    Change::Spans(vec![Span {
+pub(super) fn bytes_at(offset: u32, bytes: &'static str) -> PageChange {
+    PageChange::Spans(vec![ChangedByteRange {
         offset,
         bytes: Bytes::from(bytes),
     }])
 }
 
-pub(super) fn image(bytes: &'static str) -> Change {
-    Change::Image(Bytes::from(bytes))
+pub(super) fn image(bytes: &'static str) -> PageChange {
+    PageChange::Image(Bytes::from(bytes))
 }
 
 /// A page that begins with this text, padded with zeros.

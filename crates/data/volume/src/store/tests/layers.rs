@@ -1,17 +1,17 @@
 //! Tests of copy-on-write clones of segments: later writes, and the deletion of either side.
 
-use super::super::layers::LISTED_ROWS_MAX;
-use super::super::{Entry, StoreError};
+use super::super::cow_layers::LISTED_ROWS_MAX;
+use super::super::{StoreError, StoreLogEntry};
 use super::fixture::*;
-use crate::protocol::{Change, Lsn, PageId};
+use crate::protocol::{Lsn, PageChange, PageId};
 
-fn drop_of(copy: u32) -> Entry {
+fn drop_of(copy: u32) -> StoreLogEntry {
     let segment = segment(copy);
-    Entry::Drop { segment }
+    StoreLogEntry::Drop { segment }
 }
 
 /// Creates a segment with three pages, the first of them written twice, and clones it.
-fn forked(fixture: &Fixture) {
+fn forked(fixture: &StoreFixture) {
     fixture.append(vec![
         create(0),
         record(0, 1, 0, image("one")),
@@ -24,28 +24,28 @@ fn forked(fixture: &Fixture) {
     fork(fixture, 0, 1, 4);
 }
 
-fn fork(fixture: &Fixture, from: u32, to: u32, base: u64) {
+fn fork(fixture: &StoreFixture, from: u32, to: u32, base: u64) {
     let store = fixture.store();
     store.fork(&segment(from), &segment(to), Lsn(base)).unwrap();
 }
 
-fn fold(fixture: &Fixture, copy: u32) {
+fn fold(fixture: &StoreFixture, copy: u32) {
     let mut next = Some(PageId(0));
     while let Some(from) = next {
         next = fixture.store().fold(&segment(copy), from, 1).unwrap();
     }
 }
 
-fn layers(fixture: &Fixture) -> usize {
+fn layers(fixture: &StoreFixture) -> usize {
     fixture.store().inner.pages.layers().unwrap().len()
 }
 
-fn depth(fixture: &Fixture, copy: u32) -> usize {
+fn depth(fixture: &StoreFixture, copy: u32) -> usize {
     let segment = fixture.store().segment(&segment(copy)).unwrap();
     segment.layers().below.len()
 }
 
-fn pages(fixture: &Fixture, copy: u32) -> Vec<String> {
+fn pages(fixture: &StoreFixture, copy: u32) -> Vec<String> {
     let all = fixture
         .store()
         .pages(&segment(copy), PageId(0), usize::MAX)
@@ -59,7 +59,7 @@ fn pages(fixture: &Fixture, copy: u32) -> Vec<String> {
 
 #[test]
 fn a_copy_has_the_pages_and_each_goes_its_own_way() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     forked(&fixture);
     assert_eq!(
         fixture.store().usage(&segment(1)).unwrap().page_bytes,
@@ -69,7 +69,7 @@ fn a_copy_has_the_pages_and_each_goes_its_own_way() {
     fixture.append(vec![
         record(0, 5, 1, image("TWO")),
         record(1, 5, 0, bytes_at(1, "NE!")),
-        record(1, 6, 2, Change::Discard),
+        record(1, 6, 2, PageChange::Discard),
         record(1, 7, 9, image("new")),
     ]);
     for round in 0..3 {
@@ -104,7 +104,7 @@ fn a_copy_has_the_pages_and_each_goes_its_own_way() {
 
 #[test]
 fn what_two_share_stays_until_both_are_gone() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     forked(&fixture);
     // There are three copy-on-write layers: the shared one, and a writable one for each segment.
     assert_eq!(layers(&fixture), 3);
@@ -125,10 +125,10 @@ fn what_two_share_stays_until_both_are_gone() {
 
 #[test]
 fn a_layer_that_one_is_left_with_is_folded_into_its_own() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     forked(&fixture);
     fixture.append(vec![
-        record(1, 5, 2, Change::Discard),
+        record(1, 5, 2, PageChange::Discard),
         record(1, 6, 1, image("mine")),
     ]);
     fixture.coalesce(1, 6, 6);
@@ -147,11 +147,11 @@ fn a_layer_that_one_is_left_with_is_folded_into_its_own() {
 
 #[test]
 fn copies_of_copies_read_through_all_layers() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     forked(&fixture);
     fixture.append(vec![
         record(1, 5, 1, image("of the copy")),
-        record(1, 6, 2, Change::Discard),
+        record(1, 6, 2, PageChange::Discard),
         create(2),
     ]);
     fixture.coalesce(1, 6, 6);
@@ -176,7 +176,7 @@ fn copies_of_copies_read_through_all_layers() {
 
 #[test]
 fn a_copy_that_is_filled_anew_leaves_the_shared_pages_alone() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     forked(&fixture);
     for copy in [0, 1] {
         fixture.store().clear_pages(&segment(copy)).unwrap();
@@ -199,7 +199,7 @@ fn a_copy_that_is_filled_anew_leaves_the_shared_pages_alone() {
 
 #[test]
 fn a_shared_page_that_is_damaged_is_mended_for_each_by_itself() {
-    let fixture = Fixture::new();
+    let fixture = StoreFixture::new();
     forked(&fixture);
     let store = fixture.store();
     let shared = store.segment(&segment(1)).unwrap().layers().below[0];
@@ -219,7 +219,7 @@ fn a_shared_page_that_is_damaged_is_mended_for_each_by_itself() {
 
 #[test]
 fn a_segment_that_does_not_know_where_its_pages_lie_says_so() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     forked(&fixture);
     let store = fixture.store();
     let number = store.segment(&segment(1)).unwrap().number;
@@ -234,7 +234,7 @@ fn a_segment_that_does_not_know_where_its_pages_lie_says_so() {
 
 #[test]
 fn a_fork_as_of_another_record_or_into_something_is_refused() {
-    let fixture = Fixture::new();
+    let fixture = StoreFixture::new();
     forked(&fixture);
     fixture.append(vec![create(2), record(2, 1, 0, image("x"))]);
     let store = fixture.store();
@@ -250,7 +250,7 @@ fn a_fork_as_of_another_record_or_into_something_is_refused() {
 
 #[test]
 fn a_page_is_found_in_listed_layers_and_in_those_too_large_to_list() {
-    let fixture = Fixture::new();
+    let fixture = StoreFixture::new();
     let many = LISTED_ROWS_MAX as u64 + 2;
     forked(&fixture);
     let mut last = 4;

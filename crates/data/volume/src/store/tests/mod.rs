@@ -1,13 +1,13 @@
 //! Tests of the segment store as a whole.
 
-mod copies;
+mod appends;
 mod damage;
 mod fixture;
 mod layers;
 mod model;
 mod opened;
-mod pace;
 mod pages;
-mod space;
+mod rebuild_and_scrub;
+mod space_reclamation;
+mod throttle;
 mod truncation;
-mod writing;

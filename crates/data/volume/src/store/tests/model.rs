@@ -5,21 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
 
-use super::super::{Entry, Following, Keep, Options, StoreError};
+use super::super::{LsnsToRetain, RecordsAfterLsn, SegmentStoreOptions, StoreError, StoreLogEntry};
 use super::fixture::*;
-use crate::protocol::{Change, Compressed, Lsn, PageId, Record, Span};
+use crate::protocol::{ChangedByteRange, Lsn, Lz4Bytes, PageChange, PageId, RedoRecord};
 
 const COPIES: u32 = 3;
 const PAGES: [u64; 4] = [0, 1, 7, (1 << 44) - 1];
 
 #[derive(Debug, Clone)]
-enum Step {
+enum ModelOperation {
     /// A test step that appends a segment's next log record, after skipping `skip` LSNs.
     Write {
         copy: u32,
         skip: u64,
         page: usize,
-        change: Change,
+        change: PageChange,
     },
     State {
         copy: u32,
@@ -60,44 +60,45 @@ enum Step {
     },
 }
 
-fn change() -> impl Strategy<Value = Change> {
+fn change() -> impl Strategy<Value = PageChange> {
     let bytes = |max| proptest::collection::vec(0..3_u8, 0..max).prop_map(Bytes::from);
-    let span = (0..40_u32, bytes(20)).prop_map(|(offset, bytes)| Span { offset, bytes });
+    let span =
+        (0..40_u32, bytes(20)).prop_map(|(offset, bytes)| ChangedByteRange { offset, bytes });
     prop_oneof![
-        1 => Just(Change::Mark),
-        6 => proptest::collection::vec(span, 1..3).prop_map(Change::Spans),
-        2 => bytes(PAGE_BYTES as usize).prop_map(Change::Image),
-        2 => bytes(PAGE_BYTES as usize).prop_map(|bytes| Change::CompressedImage(Compressed::of(crate::protocol::without_zeros(&bytes)))),
-        2 => Just(Change::Discard),
+        1 => Just(PageChange::Mark),
+        6 => proptest::collection::vec(span, 1..3).prop_map(PageChange::Spans),
+        2 => bytes(PAGE_BYTES as usize).prop_map(PageChange::Image),
+        2 => bytes(PAGE_BYTES as usize).prop_map(|bytes| PageChange::CompressedImage(Lz4Bytes::of(crate::protocol::without_zeros(&bytes)))),
+        2 => Just(PageChange::Discard),
     ]
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = ModelOperation> {
     let share = || 0..=4_u64;
     prop_oneof![
         12 => (0..COPIES, 0..3_u64, 0..PAGES.len(), change())
-            .prop_map(|(copy, skip, page, change)| Step::Write { copy, skip, page, change }),
+            .prop_map(|(copy, skip, page, change)| ModelOperation::Write { copy, skip, page, change }),
         1 => (0..COPIES, proptest::collection::vec(any::<u8>(), 0..30))
-            .prop_map(|(copy, bytes)| Step::State { copy, bytes }),
-        1 => (0..COPIES, share()).prop_map(|(copy, share)| Step::Discard { copy, share }),
+            .prop_map(|(copy, bytes)| ModelOperation::State { copy, bytes }),
+        1 => (0..COPIES, share()).prop_map(|(copy, share)| ModelOperation::Discard { copy, share }),
         3 => (0..COPIES, share(), share(), proptest::option::of(share()), any::<bool>())
-            .prop_map(|(copy, up_to_share, keep_share, point_share, lets_go)| Step::Coalesce {
+            .prop_map(|(copy, up_to_share, keep_share, point_share, lets_go)| ModelOperation::Coalesce {
                 copy, up_to_share, keep_share, point_share, lets_go,
             }),
-        1 => prop_oneof![Just(Step::Truncate), Just(Step::Reclaim)],
-        1 => Just(Step::Reopen),
-        1 => Just(Step::PowerCut),
-        1 => (0..COPIES, 1..COPIES).prop_map(|(from, by)| Step::Fork { from, by }),
-        1 => (0..COPIES).prop_map(|copy| Step::Fold { copy }),
+        1 => prop_oneof![Just(ModelOperation::Truncate), Just(ModelOperation::Reclaim)],
+        1 => Just(ModelOperation::Reopen),
+        1 => Just(ModelOperation::PowerCut),
+        1 => (0..COPIES, 1..COPIES).prop_map(|(from, by)| ModelOperation::Fork { from, by }),
+        1 => (0..COPIES).prop_map(|copy| ModelOperation::Fold { copy }),
         4 => (0..COPIES, 0..PAGES.len(), share())
-            .prop_map(|(copy, page, share)| Step::Read { copy, page, share }),
+            .prop_map(|(copy, page, share)| ModelOperation::Read { copy, page, share }),
     ]
 }
 
 /// The test's reference model of one segment's expected content.
 #[derive(Clone, Default)]
-struct Model {
-    records: BTreeMap<u64, Record>,
+struct SegmentModel {
+    records: BTreeMap<u64, RedoRecord>,
     state: Option<Vec<u8>>,
     coalesced_to: u64,
     oldest: u64,
@@ -106,7 +107,7 @@ struct Model {
     epoch: u64,
 }
 
-impl Model {
+impl SegmentModel {
     fn last(&self) -> u64 {
         self.records.keys().next_back().copied().unwrap_or(0)
     }
@@ -127,52 +128,53 @@ impl Model {
     }
 }
 
-struct World {
-    fixture: Fixture,
-    models: Vec<Model>,
+struct ModelTestState {
+    fixture: StoreFixture,
+    models: Vec<SegmentModel>,
     /// Whether the test has cloned any segment, so that pages were shared.
     forked: bool,
 }
 
-impl World {
-    fn new() -> World {
-        let fixture = Fixture::with(Options {
+impl ModelTestState {
+    fn new() -> ModelTestState {
+        let fixture = StoreFixture::with(SegmentStoreOptions {
             log_file_bytes: 400,
             log_bytes_kept: 1_000,
             page_file_bytes: 150,
             record_cache_bytes_max: 700,
-            ..Options::default()
+            ..SegmentStoreOptions::default()
         });
         fixture.append((0..COPIES).map(create).collect());
-        World {
+        ModelTestState {
             fixture,
-            models: (0..COPIES).map(|_| Model::default()).collect(),
+            models: (0..COPIES).map(|_| SegmentModel::default()).collect(),
             forked: false,
         }
     }
 
-    fn run(&mut self, step: Step) {
+    fn run(&mut self, step: ModelOperation) {
         match step {
-            Step::Write {
+            ModelOperation::Write {
                 copy,
                 skip,
                 page,
                 change,
             } => self.write(copy, skip, PAGES[page], change),
-            Step::State { copy, bytes } => {
+            ModelOperation::State { copy, bytes } => {
                 self.models[copy as usize].state = Some(bytes.clone());
                 let bytes = Bytes::from(bytes);
                 let segment = segment(copy);
-                self.fixture.append(vec![Entry::State { segment, bytes }]);
+                self.fixture
+                    .append(vec![StoreLogEntry::State { segment, bytes }]);
             }
-            Step::Discard { copy, share } => {
+            ModelOperation::Discard { copy, share } => {
                 let model = &mut self.models[copy as usize];
                 let above = model.share(model.coalesced_to, share);
                 model.epoch += 1;
                 model.records.split_off(&(above + 1));
                 self.fixture.append(vec![discard(copy, above, model.epoch)]);
             }
-            Step::Coalesce {
+            ModelOperation::Coalesce {
                 copy,
                 up_to_share,
                 keep_share,
@@ -192,7 +194,7 @@ impl World {
                 model.points.extend(point_share.map(share));
                 model.oldest = model.oldest.max(keep_from.min(model.coalesced_to));
                 let oldest = model.oldest;
-                let keep = Keep {
+                let keep = LsnsToRetain {
                     from: Lsn(keep_from),
                     points: model.points.iter().copied().map(Lsn).collect(),
                 };
@@ -201,9 +203,9 @@ impl World {
                 let reached = store.coalesce(&segment(copy), Lsn(up_to), &keep);
                 assert_eq!(reached.unwrap().0, model.coalesced_to);
             }
-            Step::Reclaim => while self.fixture.store().reclaim().unwrap() {},
-            Step::Truncate => self.fixture.store().truncate_log().unwrap(),
-            Step::Reopen => {
+            ModelOperation::Reclaim => while self.fixture.store().reclaim().unwrap() {},
+            ModelOperation::Truncate => self.fixture.store().truncate_log().unwrap(),
+            ModelOperation::Reopen => {
                 let found = self.fixture.reopen();
                 for (model, found) in self.models.iter_mut().zip(found) {
                     assert_eq!(found.coalesced_to, Lsn(model.coalesced_to));
@@ -216,13 +218,13 @@ impl World {
                 }
                 self.check_all();
             }
-            Step::PowerCut => self.cut_power(),
-            Step::Read { copy, page, share } => {
+            ModelOperation::PowerCut => self.cut_power(),
+            ModelOperation::Read { copy, page, share } => {
                 let model = &self.models[copy as usize];
                 self.check(copy, PAGES[page], model.share(0, share));
             }
-            Step::Fork { from, by } => self.fork(from, (from + by) % COPIES),
-            Step::Fold { copy } => {
+            ModelOperation::Fork { from, by } => self.fork(from, (from + by) % COPIES),
+            ModelOperation::Fold { copy } => {
                 let mut next = Some(PageId(0));
                 while let Some(from) = next {
                     next = self.fixture.store().fold(&segment(copy), from, 2).unwrap();
@@ -232,7 +234,7 @@ impl World {
     }
 
     fn fork(&mut self, from: u32, to: u32) {
-        let dropped = Entry::Drop {
+        let dropped = StoreLogEntry::Drop {
             segment: segment(to),
         };
         self.fixture.append(vec![dropped, create(to)]);
@@ -248,12 +250,12 @@ impl World {
         self.forked = true;
     }
 
-    fn write(&mut self, copy: u32, skip: u64, page: u64, change: Change) {
+    fn write(&mut self, copy: u32, skip: u64, page: u64, change: PageChange) {
         let model = &mut self.models[copy as usize];
         let previous = model.last();
         model.next = model.next.max(previous) + 1 + skip;
         let mut entry = record_of_epoch(copy, model.next, model.epoch, page, change);
-        let Entry::Record { record, .. } = &mut entry else {
+        let StoreLogEntry::Record { record, .. } = &mut entry else {
             unreachable!("it was made as one");
         };
         record.header.previous = Lsn(previous);
@@ -324,7 +326,7 @@ impl World {
         }
     }
 
-    fn check_records(&self, copy: u32, model: &Model) {
+    fn check_records(&self, copy: u32, model: &SegmentModel) {
         let waiting: Vec<u64> = model
             .records
             .range(model.coalesced_to + 1..)
@@ -332,14 +334,14 @@ impl World {
             .collect();
         assert_eq!(self.fixture.lsns(copy, model.coalesced_to), waiting);
         let after = match self.fixture.records(copy, 0) {
-            Following::Records(_) => 0,
-            Following::Gone { above } => above.0,
+            RecordsAfterLsn::Records(_) => 0,
+            RecordsAfterLsn::Gone { above } => above.0,
         };
         assert!(after <= model.coalesced_to);
-        let Following::Records(records) = self.fixture.records(copy, after) else {
+        let RecordsAfterLsn::Records(records) = self.fixture.records(copy, after) else {
             panic!("records above {after} were said to be there");
         };
-        let wanted: Vec<Record> = model
+        let wanted: Vec<RedoRecord> = model
             .records
             .range(after + 1..)
             .map(|(_, record)| record.clone())
@@ -361,12 +363,12 @@ proptest! {
 
     #[test]
     fn the_store_holds_what_its_model_holds(steps in proptest::collection::vec(step(), 1..120)) {
-        let mut world = World::new();
+        let mut world = ModelTestState::new();
         for step in steps {
             world.run(step);
         }
         world.check_all();
-        world.run(Step::Reopen);
+        world.run(ModelOperation::Reopen);
         // After any sequence of operations, the reported page bytes must match the model, unless clones shared pages.
         for copy in 0..COPIES {
             let last = world.models[copy as usize].last();

@@ -1,10 +1,10 @@
 //! Coalescing, versions of pages, and reads at an LSN.
 
-use super::super::{Extent, Following, StoreError};
+use super::super::{RecordsAfterLsn, SegmentLsnBounds, StoreError};
 use super::fixture::*;
-use crate::protocol::{Change, Lsn, PageId};
+use crate::protocol::{Lsn, PageChange, PageId};
 
-fn too_old(fixture: &Fixture, page: u64, at: u64) -> bool {
+fn too_old(fixture: &StoreFixture, page: u64, at: u64) -> bool {
     let read = fixture
         .store()
         .read_page(&segment(0), PageId(page), Lsn(at));
@@ -13,14 +13,14 @@ fn too_old(fixture: &Fixture, page: u64, at: u64) -> bool {
 
 #[test]
 fn pages_are_read_at_each_lsn_that_is_kept() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     fixture.append(vec![
         create(0),
         record(0, 1, 0, image("1")),
         record(0, 2, 0, bytes_at(1, "2")),
         record(0, 3, 5, image("3")),
         record(0, 4, 0, bytes_at(2, "4")),
-        record(0, 5, 0, Change::Discard),
+        record(0, 5, 0, PageChange::Discard),
         record(0, 6, 0, bytes_at(0, "6")),
     ]);
     assert_eq!(fixture.coalesce(0, 5, 2), 5);
@@ -46,7 +46,7 @@ fn pages_are_read_at_each_lsn_that_is_kept() {
 
 #[test]
 fn discarded_pages_give_their_space_back() {
-    let fixture = Fixture::new();
+    let fixture = StoreFixture::new();
     fixture.append(vec![
         create(0),
         record(0, 1, 0, image("a long page")),
@@ -56,8 +56,8 @@ fn discarded_pages_give_their_space_back() {
     let usage = fixture.store().usage(&segment(0)).unwrap();
     assert_eq!(usage.page_bytes, 22);
     fixture.append(vec![
-        record(0, 3, 0, Change::Discard),
-        record(0, 4, 1, Change::Discard),
+        record(0, 3, 0, PageChange::Discard),
+        record(0, 4, 1, PageChange::Discard),
     ]);
     fixture.coalesce(0, 4, 3);
     assert_eq!(fixture.read(0, 0, 3), page(""));
@@ -73,7 +73,7 @@ fn discarded_pages_give_their_space_back() {
 
 #[test]
 fn far_pages_take_no_space_between_them() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     let far = (1 << 44) - 1;
     fixture.append(vec![
         create(0),
@@ -95,13 +95,13 @@ fn far_pages_take_no_space_between_them() {
 
 #[test]
 fn coalesced_records_are_given_while_the_log_has_them() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     fixture.append(vec![create(0)]);
     for lsn in 1..=5 {
         fixture.append(vec![record(0, lsn, 0, bytes_at(0, "x"))]);
     }
     assert_eq!(fixture.coalesce(0, 4, 4), 4);
-    let extent = Extent {
+    let extent = SegmentLsnBounds {
         oldest: Lsn(4),
         records_above: Lsn(0),
         coalesced_to: Lsn(4),
@@ -109,7 +109,7 @@ fn coalesced_records_are_given_while_the_log_has_them() {
     };
     for _ in 0..2 {
         assert_eq!(fixture.store().extent(&segment(0)).unwrap(), extent);
-        let Following::Records(all) = fixture.records(0, 0) else {
+        let RecordsAfterLsn::Records(all) = fixture.records(0, 0) else {
             panic!("the log has them");
         };
         assert_eq!(all.len(), 5);
@@ -119,7 +119,7 @@ fn coalesced_records_are_given_while_the_log_has_them() {
 
 #[test]
 fn what_is_coalesced_is_passed_over() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     fixture.append(vec![create(0), record(0, 1, 0, image("1"))]);
     fixture.coalesce(0, 1, 1);
     fixture.append(vec![record(0, 1, 0, image("again"))]);
@@ -129,7 +129,7 @@ fn what_is_coalesced_is_passed_over() {
 
 #[test]
 fn many_records_go_into_pages_in_several_batches() {
-    let mut fixture = Fixture::small();
+    let mut fixture = StoreFixture::small();
     fixture.append(vec![create(0)]);
     let entries = (1..=3_000).map(|lsn| record(0, lsn, lsn % 1_500, bytes_at(0, "ab")));
     fixture.append(entries.collect());
@@ -142,7 +142,7 @@ fn many_records_go_into_pages_in_several_batches() {
 
 #[test]
 fn a_discarded_page_stays_empty_when_coalescing_ends_half_way() {
-    let fixture = Fixture::new();
+    let fixture = StoreFixture::new();
     fixture.append(vec![
         create(0),
         record(0, 1, 0, image("first")),
@@ -152,8 +152,8 @@ fn a_discarded_page_stays_empty_when_coalescing_ends_half_way() {
     fixture.coalesce(0, 3, 1);
     let store = fixture.store();
     store.inner.pages.damage(1, PageId(9), Lsn(3));
-    let mut entries = vec![record(0, 4, 0, Change::Discard)];
-    entries.extend((5..3_000).map(|lsn| record(0, lsn, 10 + lsn, Change::Mark)));
+    let mut entries = vec![record(0, 4, 0, PageChange::Discard)];
+    entries.extend((5..3_000).map(|lsn| record(0, lsn, 10 + lsn, PageChange::Mark)));
     entries.push(record(0, 3_000, 9, bytes_at(0, "x")));
     fixture.append(entries);
     let ended = store.coalesce(&segment(0), Lsn(3_000), &keep_from(3_000));
@@ -162,7 +162,7 @@ fn a_discarded_page_stays_empty_when_coalescing_ends_half_way() {
     assert_eq!(fixture.read(0, 0, 3_000), page(""));
 }
 
-fn listed(fixture: &Fixture, from: u64, at: u64, pages_max: usize) -> (Vec<u64>, Option<u64>) {
+fn listed(fixture: &StoreFixture, from: u64, at: u64, pages_max: usize) -> (Vec<u64>, Option<u64>) {
     let store = fixture.store();
     let listed = store.list_pages(&segment(0), PageId(from), Lsn(at), pages_max);
     let (pages, next) = listed.unwrap();
@@ -172,14 +172,14 @@ fn listed(fixture: &Fixture, from: u64, at: u64, pages_max: usize) -> (Vec<u64>,
 
 #[test]
 fn pages_are_listed_whether_they_are_coalesced_or_not() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     fixture.append(vec![
         create(0),
         record(0, 1, 7, image("1")),
         record(0, 2, 3, image("2")),
         record(0, 3, 7, bytes_at(1, "3")),
         record(0, 4, 900, image("4")),
-        record(0, 5, 3, Change::Discard),
+        record(0, 5, 3, PageChange::Discard),
         record(0, 6, 5, image("6")),
     ]);
     assert_eq!(listed(&fixture, 0, 4, 9), (vec![3, 7, 900], None));
@@ -211,7 +211,7 @@ fn a_page_is_whole_while_its_version_is_being_replaced() {
     const PAGES: u64 = 2_000;
     const ROUNDS: u64 = 10;
     const LAST: u64 = PAGES * ROUNDS;
-    let fixture = Fixture::new();
+    let fixture = StoreFixture::new();
     fixture.append(vec![create(0)]);
     let change = |index| {
         if index < PAGES {

@@ -1,11 +1,11 @@
 //! Tests that log truncation keeps the store's log short, also when it is interrupted.
 
-use super::super::{Entry, Following};
+use super::super::{RecordsAfterLsn, StoreLogEntry};
 use super::fixture::*;
 use crate::protocol::Lsn;
 
 /// Segments 1 and 2 append once; segment 0 keeps appending, coalescing all but its last record.
-fn idle_and_busy(fixture: &Fixture, rounds: std::ops::Range<u64>) {
+fn idle_and_busy(fixture: &StoreFixture, rounds: std::ops::Range<u64>) {
     for lsn in rounds {
         fixture.append(vec![record(0, lsn, lsn % 7, bytes_at(0, "busy"))]);
         if lsn > 1 {
@@ -14,7 +14,7 @@ fn idle_and_busy(fixture: &Fixture, rounds: std::ops::Range<u64>) {
     }
 }
 
-fn begin(fixture: &Fixture) {
+fn begin(fixture: &StoreFixture) {
     fixture.append(vec![
         create(1),
         create(2),
@@ -28,7 +28,7 @@ fn begin(fixture: &Fixture) {
     ]);
 }
 
-fn check_idle(fixture: &Fixture) {
+fn check_idle(fixture: &StoreFixture) {
     assert_eq!(fixture.lsns(1, 0), [1, 2]);
     assert_eq!(fixture.lsns(2, 0), [5]);
     assert_eq!(fixture.read(1, 0, 9), page("One"));
@@ -37,7 +37,7 @@ fn check_idle(fixture: &Fixture) {
 
 #[test]
 fn idle_segments_do_not_hold_the_log() {
-    let mut fixture = Fixture::small();
+    let mut fixture = StoreFixture::small();
     begin(&fixture);
     for rounds in [1..100, 100..200] {
         idle_and_busy(&fixture, rounds);
@@ -51,10 +51,10 @@ fn idle_segments_do_not_hold_the_log() {
         check_idle(&fixture);
     }
     assert_eq!(fixture.read(0, 3, 199), page("busy"));
-    let Following::Gone { above } = fixture.records(0, 0) else {
+    let RecordsAfterLsn::Gone { above } = fixture.records(0, 0) else {
         panic!("the log does not reach back");
     };
-    let Following::Records(rest) = fixture.records(0, above.0) else {
+    let RecordsAfterLsn::Records(rest) = fixture.records(0, above.0) else {
         panic!("it said so");
     };
     assert_eq!(rest.first().unwrap().header.previous, above);
@@ -63,7 +63,7 @@ fn idle_segments_do_not_hold_the_log() {
 
 #[test]
 fn states_alone_do_not_make_the_log_grow() {
-    let mut fixture = Fixture::small();
+    let mut fixture = StoreFixture::small();
     begin(&fixture);
     for _ in 0..100 {
         fixture.append(vec![state(1, "idle"), state(2, "a longer state than that")]);
@@ -78,7 +78,7 @@ fn states_alone_do_not_make_the_log_grow() {
 
 #[test]
 fn records_that_wait_are_not_carried_round_and_round() {
-    let fixture = Fixture::small();
+    let fixture = StoreFixture::small();
     fixture.append(vec![create(0)]);
     for lsn in 1..=100 {
         fixture.append(vec![record(0, lsn, lsn, bytes_at(0, "waits"))]);
@@ -93,7 +93,7 @@ fn a_truncation_may_end_at_any_step() {
     let mut stopped = 0;
     // Removing a log file has six points for fault injection, so a stride of five hits each kind of point.
     for step in (1..=8).chain((9..90).step_by(5)) {
-        let mut fixture = Fixture::small();
+        let mut fixture = StoreFixture::small();
         begin(&fixture);
         let entries = (1..=60).map(|lsn| record(0, lsn, lsn % 7, bytes_at(0, "busy")));
         for entry in entries {
@@ -121,7 +121,7 @@ fn a_truncation_may_end_at_any_step() {
 
 #[test]
 fn a_power_cut_takes_pages_that_were_not_synced_and_the_log_brings_them_again() {
-    let fixture = Fixture::new();
+    let fixture = StoreFixture::new();
     fixture.append(vec![create(0)]);
     for lsn in 1..=20 {
         fixture.append(vec![record(0, lsn, lsn % 3, bytes_at(0, "abc"))]);
@@ -142,7 +142,7 @@ fn a_power_cut_takes_pages_that_were_not_synced_and_the_log_brings_them_again() 
 
 #[test]
 fn readers_and_writers_go_on_while_the_log_is_truncated() {
-    let mut fixture = Fixture::small();
+    let mut fixture = StoreFixture::small();
     begin(&fixture);
     let read = |at: u64| {
         let store = fixture.store();
@@ -159,7 +159,7 @@ fn readers_and_writers_go_on_while_the_log_is_truncated() {
         });
         scope.spawn(|| {
             for lsn in 1..300 {
-                let entry: Vec<Entry> = vec![record(2, 5 + lsn, 3, image("five"))];
+                let entry: Vec<StoreLogEntry> = vec![record(2, 5 + lsn, 3, image("five"))];
                 fixture.append(entry);
                 written.store(lsn, std::sync::atomic::Ordering::SeqCst);
             }
@@ -187,7 +187,7 @@ fn readers_and_writers_go_on_while_the_log_is_truncated() {
 
 #[test]
 fn many_starts_do_not_leave_many_files() {
-    let mut fixture = Fixture::new();
+    let mut fixture = StoreFixture::new();
     begin(&fixture);
     for lsn in 1..=80 {
         fixture.append(vec![record(0, lsn, 0, bytes_at(0, "x"))]);
@@ -203,7 +203,7 @@ fn many_starts_do_not_leave_many_files() {
 
 #[test]
 fn no_file_goes_before_what_was_carried_is_on_disk() {
-    let mut fixture = Fixture::small();
+    let mut fixture = StoreFixture::small();
     fixture.append(vec![create(0), create(1), state(1, "idle")]);
     for _ in 0..40 {
         fixture.append(vec![state(0, "a state that says as much as this")]);

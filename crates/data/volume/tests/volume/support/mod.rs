@@ -10,14 +10,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::{NodeId, RegionName};
-use quorate_region::transport::{Caller, Router, RpcServer};
-use quorate_region::{CertificateAuthority, Identity, NodeInfo, RegionMap};
-use quorate_volume::protocol::{GroupIndex, Membership, SegmentId, VolumeEpoch, VolumeId};
+use quorate_region::transport::{RpcClient, RpcRouter, RpcServer};
+use quorate_region::{CertificateAuthority, NodeInfo, ProcessIdentity, RegionMap};
+use quorate_volume::protocol::{GroupIndex, GroupMembership, SegmentId, VolumeEpoch, VolumeId};
 use quorate_volume::redo::RedoSource;
-use quorate_volume::store::Options;
+use quorate_volume::store::SegmentStoreOptions;
 use quorate_volume::{
-    Fork, GroupLayout, Layout, OpenError, OpenOptions, PagesError, Place, SegmentHost, SegmentInit,
-    SegmentStatus, Volume, VolumeView,
+    CloneOrigin, GroupLayout, OpenError, OpenOptions, PageIoError, SegmentHost, SegmentInit,
+    SegmentLocation, SegmentStatus, Volume, VolumeLayout, VolumeView,
 };
 use tokio::runtime::Runtime;
 
@@ -29,20 +29,20 @@ const PAGE_BYTES: u32 = 8_192;
 /// A timeout that no step of these tests should reach.
 const DEADLINE: Duration = Duration::from_secs(60);
 
-struct Node {
+struct TestNode {
     folder: tempfile::TempDir,
-    identity: Identity,
+    identity: ProcessIdentity,
     address: SocketAddr,
-    running: Option<Running>,
+    running: Option<NodeRuntime>,
 }
 
 /// A node's own runtime. Dropping it simulates a crash, which ends its connections and pending replies.
-struct Running {
+struct NodeRuntime {
     host: Option<Arc<SegmentHost>>,
     runtime: Option<Runtime>,
 }
 
-impl Drop for Running {
+impl Drop for NodeRuntime {
     fn drop(&mut self) {
         self.host = None;
         let runtime = self.runtime.take().unwrap();
@@ -53,18 +53,18 @@ impl Drop for Running {
 }
 
 /// Three nodes, one for each zone.
-pub(crate) struct Region {
-    nodes: BTreeMap<NodeId, Node>,
-    caller: Arc<Caller>,
-    options: Options,
+pub(crate) struct TestRegion {
+    nodes: BTreeMap<NodeId, TestNode>,
+    caller: Arc<RpcClient>,
+    options: SegmentStoreOptions,
     made: BTreeSet<SegmentId>,
-    pub(crate) layout: Layout,
+    pub(crate) layout: VolumeLayout,
 }
 
 /// Makes a node create its segments and serve them, with the test standing in for the catalog.
 async fn arrange(
     host: &SegmentHost,
-    layout: &Layout,
+    layout: &VolumeLayout,
     mut made: BTreeSet<SegmentId>,
 ) -> BTreeSet<SegmentId> {
     for _ in 0..2 {
@@ -78,7 +78,7 @@ async fn arrange(
     made
 }
 
-fn id(layout: &Layout, group: GroupIndex, copy: u32) -> SegmentId {
+fn id(layout: &VolumeLayout, group: GroupIndex, copy: u32) -> SegmentId {
     SegmentId {
         volume: layout.volume.clone(),
         group,
@@ -91,8 +91,8 @@ pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send 
     tokio::task::spawn_blocking(work).await.unwrap()
 }
 
-impl Region {
-    pub(crate) async fn start() -> Region {
+impl TestRegion {
+    pub(crate) async fn start() -> TestRegion {
         let region: RegionName = "us-east-1".parse().unwrap();
         let ids: Vec<NodeId> = ['a', 'b', 'c'].map(|zone| region.zone(zone).node(1)).into();
         let address = || quorate_base::reserve_loopback_port().unwrap();
@@ -111,17 +111,17 @@ impl Region {
         let ca = CertificateAuthority::create(&region).unwrap();
         let mut nodes = BTreeMap::new();
         for info in &infos {
-            let node = Node {
+            let node = TestNode {
                 folder: tempfile::tempdir().unwrap(),
-                identity: Identity::for_node(&ca, &map, &info.id).unwrap(),
+                identity: ProcessIdentity::for_node(&ca, &map, &info.id).unwrap(),
                 address: info.address,
                 running: None,
             };
             nodes.insert(info.id.clone(), node);
         }
-        let caller = Caller::new(&nodes[&ids[0]].identity).unwrap();
-        let mut region = Region {
-            layout: Layout {
+        let caller = RpcClient::new(&nodes[&ids[0]].identity).unwrap();
+        let mut region = TestRegion {
+            layout: VolumeLayout {
                 volume: VolumeId(String::from("cluster-TEST")),
                 page_bytes: PAGE_BYTES,
                 pages_per_group: PAGES_PER_GROUP,
@@ -131,7 +131,7 @@ impl Region {
             },
             nodes,
             caller: Arc::new(caller),
-            options: Options::default(),
+            options: SegmentStoreOptions::default(),
             made: BTreeSet::new(),
         };
         region.add_group();
@@ -152,14 +152,14 @@ impl Region {
         let ids: Vec<&NodeId> = self.nodes.keys().collect();
         let places = (0..6).map(|copy| {
             let id = ids[copy as usize / 2];
-            let place = Place {
+            let place = SegmentLocation {
                 node: id.clone(),
                 address: self.nodes[id].address,
             };
             (copy, place)
         });
         let group = GroupLayout {
-            membership: Membership::first(),
+            membership: GroupMembership::first(),
             places: places.collect(),
         };
         let index = u32::try_from(self.layout.groups.len()).unwrap();
@@ -170,14 +170,14 @@ impl Region {
         let layout = self.layout.clone();
         let options = self.options.clone();
         let node = self.nodes.get_mut(id).unwrap();
-        let caller = Arc::new(Caller::new(&node.identity).unwrap());
+        let caller = Arc::new(RpcClient::new(&node.identity).unwrap());
         let folder = node.folder.path().to_path_buf();
         let own = id.clone();
         let opening = move || SegmentHost::open(&folder, own, caller, options).unwrap();
         let host = blocking(opening).await;
         self.made = arrange(&host, &layout, std::mem::take(&mut self.made)).await;
         let node = self.nodes.get_mut(id).unwrap();
-        let mut router = Router::default();
+        let mut router = RpcRouter::default();
         host.route(&mut router);
         let mut runtime = tokio::runtime::Builder::new_multi_thread();
         let runtime = runtime.worker_threads(1).enable_all().build().unwrap();
@@ -188,7 +188,7 @@ impl Region {
         runtime.spawn(server.serve(router));
         runtime.spawn(host.clone().run_gossip());
         runtime.spawn(host.clone().run_upkeep());
-        node.running = Some(Running {
+        node.running = Some(NodeRuntime {
             host: Some(host),
             runtime: Some(runtime),
         });
@@ -226,8 +226,8 @@ impl Region {
     }
 
     /// Creates another volume on the same nodes, with the same number of protection groups.
-    pub(crate) async fn other_volume(&self) -> Layout {
-        let layout = Layout {
+    pub(crate) async fn other_volume(&self) -> VolumeLayout {
+        let layout = VolumeLayout {
             volume: VolumeId(String::from("cluster-OTHER")),
             ..self.layout.clone()
         };
@@ -238,7 +238,7 @@ impl Region {
         layout
     }
 
-    pub(crate) async fn open_other(&self, layout: &Layout, epoch: u64) -> Volume {
+    pub(crate) async fn open_other(&self, layout: &VolumeLayout, epoch: u64) -> Volume {
         let options = OpenOptions {
             own: self.id('a'),
             epoch: VolumeEpoch(epoch),
@@ -254,11 +254,11 @@ impl Region {
     pub(crate) async fn fork(
         &self,
         (view, id_of_view): (&VolumeView, u64),
-        of: &Layout,
+        of: &VolumeLayout,
         made: &mut BTreeSet<SegmentId>,
         or_empty: bool,
-    ) -> Layout {
-        let layout = Layout {
+    ) -> VolumeLayout {
+        let layout = VolumeLayout {
             volume: VolumeId(String::from("cluster-FORK")),
             ..of.clone()
         };
@@ -282,7 +282,7 @@ impl Region {
                 assert!(began.elapsed() < DEADLINE);
                 let birth = |group, copy| match made.contains(&id(&layout, group, copy)) {
                     true => SegmentInit::Made,
-                    false => SegmentInit::Fork(Fork {
+                    false => SegmentInit::Fork(CloneOrigin {
                         source: id(of, group, copy),
                         complete: complete[&group],
                         view: id_of_view,
@@ -299,7 +299,7 @@ impl Region {
     }
 
     /// The bytes of pages that a volume's segments take on a zone's node, excluding pages shared with a clone's source.
-    pub(crate) fn page_bytes(&self, zone: char, layout: &Layout) -> u64 {
+    pub(crate) fn page_bytes(&self, zone: char, layout: &VolumeLayout) -> u64 {
         let node = &self.nodes[&self.id(zone)];
         let host = node.running.as_ref().unwrap().host.as_ref().unwrap();
         let segments = host.segments(&layout.volume);
@@ -318,7 +318,11 @@ impl Region {
     }
 
     /// Opens a read view that includes all acknowledged writes.
-    pub(crate) async fn view_of(&self, layout: &Layout, id: u64) -> Result<VolumeView, PagesError> {
+    pub(crate) async fn view_of(
+        &self,
+        layout: &VolumeLayout,
+        id: u64,
+    ) -> Result<VolumeView, PageIoError> {
         let caller = self.caller.clone();
         let layout = layout.clone();
         VolumeView::open_acknowledged(caller, layout, self.id('b'), id, DEADLINE).await
@@ -332,13 +336,13 @@ impl Region {
     }
 
     /// A read view built from the records of the surviving segments, without a writer.
-    pub(crate) async fn surviving(&self, id: u64) -> Result<VolumeView, PagesError> {
+    pub(crate) async fn surviving(&self, id: u64) -> Result<VolumeView, PageIoError> {
         let caller = self.caller.clone();
         let layout = self.layout.clone();
         VolumeView::open_surviving(caller, layout, self.id('b'), id, Duration::from_secs(2)).await
     }
 
-    pub(crate) async fn view(&self, id: u64) -> Result<VolumeView, PagesError> {
+    pub(crate) async fn view(&self, id: u64) -> Result<VolumeView, PageIoError> {
         VolumeView::open(self.caller.clone(), self.layout.clone(), self.id('b'), id).await
     }
 
@@ -439,7 +443,7 @@ impl Region {
     }
 
     /// Whether some node would remove a segment that this layout does not list.
-    pub(crate) fn removes_some(&self, layout: &Layout) -> bool {
+    pub(crate) fn removes_some(&self, layout: &VolumeLayout) -> bool {
         let running = self.nodes.values().filter_map(|node| node.running.as_ref());
         let mut hosts = running.filter_map(|running| running.host.as_ref());
         hosts.any(|host| host.removes_some(layout))
@@ -472,7 +476,7 @@ impl Region {
     /// Starts replacing a copy of group 0 with a new copy on the same node.
     pub(crate) async fn replace(&mut self, suspect: u32, new: u32) {
         let group = self.layout.groups.get_mut(&GroupIndex(0)).unwrap();
-        group.membership = group.membership.doubled(suspect, new).unwrap();
+        group.membership = group.membership.begin_replacement(suspect, new).unwrap();
         let place = group.places[&suspect].clone();
         group.places.insert(new, place);
         self.arrange().await;
@@ -481,7 +485,7 @@ impl Region {
     /// Completes the replacement of a segment: the new copy stays, and the suspect copy leaves.
     pub(crate) async fn settle(&mut self) {
         let group = self.layout.groups.get_mut(&GroupIndex(0)).unwrap();
-        group.membership = group.membership.settled(true).unwrap();
+        group.membership = group.membership.end_replacement(true).unwrap();
         let copies = group.membership.copies();
         group.places.retain(|copy, _| copies.contains(copy));
         self.arrange().await;

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use quorate_volume::protocol::PageId;
-use quorate_volume::{Content, PageWrite, Pages, Point, Volume};
+use quorate_volume::{ConsistencyPointFlag, PageDevice, PageWrite, PageWriteContent, Volume};
 
 pub(crate) fn bytes(page: u64, offset: usize, data: &[u8]) -> PageWrite {
     PageWrite {
         page: PageId(page),
-        content: Content::Bytes {
+        content: PageWriteContent::Bytes {
             offset,
             data: Bytes::copy_from_slice(data),
         },
@@ -15,10 +15,10 @@ pub(crate) fn bytes(page: u64, offset: usize, data: &[u8]) -> PageWrite {
 }
 
 pub(crate) fn put(volume: &Volume, page: u64, text: &[u8]) {
-    let lsn = volume.write(vec![bytes(page, 0, text)], Point::Consistent);
+    let lsn = volume.write(vec![bytes(page, 0, text)], ConsistencyPointFlag::Consistent);
     volume.sync(lsn.unwrap()).unwrap();
 }
 
-pub(crate) fn starts_with(pages: &impl Pages, page: u64, text: &[u8]) -> bool {
+pub(crate) fn starts_with(pages: &impl PageDevice, page: u64, text: &[u8]) -> bool {
     pages.read(PageId(page)).unwrap().starts_with(text)
 }

@@ -9,17 +9,17 @@ use std::collections::VecDeque;
 use openraft::{EntryPayload, RaftLogId};
 
 use crate::host::config::{CACHED_BYTES_MAX, CACHED_ENTRIES_MAX};
-use crate::host::types::Entry;
+use crate::host::types::HostedLogEntry;
 
 /// A cache of the newest Raft log entries, each with the sequence number of the disk write that persists it.
 #[derive(Default)]
-pub(crate) struct Cache {
-    entries: VecDeque<(u64, Entry)>,
+pub(crate) struct LogEntryCache {
+    entries: VecDeque<(u64, HostedLogEntry)>,
     bytes: usize,
 }
 
 /// How much memory an entry takes, roughly.
-pub(crate) fn size(entry: &Entry) -> usize {
+pub(crate) fn size(entry: &HostedLogEntry) -> usize {
     const OVERHEAD: usize = 128;
     match &entry.payload {
         EntryPayload::Normal(payload) => OVERHEAD + payload.len(),
@@ -28,23 +28,23 @@ pub(crate) fn size(entry: &Entry) -> usize {
 }
 
 /// How much memory entries take, roughly.
-pub(crate) fn entries_size(entries: &[Entry]) -> usize {
+pub(crate) fn entries_size(entries: &[HostedLogEntry]) -> usize {
     entries.iter().map(size).sum()
 }
 
-impl Cache {
+impl LogEntryCache {
     /// The index of the oldest cached entry.
     pub(crate) fn first(&self) -> Option<u64> {
         self.entries.front().map(|(_, e)| e.get_log_id().index)
     }
 
-    pub(crate) fn push(&mut self, write: u64, entry: Entry) {
+    pub(crate) fn push(&mut self, write: u64, entry: HostedLogEntry) {
         self.bytes += size(&entry);
         self.entries.push_back((write, entry));
     }
 
     /// The cached entries with indexes in `start..end`.
-    pub(crate) fn range(&self, start: u64, end: u64) -> impl Iterator<Item = &Entry> {
+    pub(crate) fn range(&self, start: u64, end: u64) -> impl Iterator<Item = &HostedLogEntry> {
         let first = self.first().unwrap_or(0);
         let skip = usize::try_from(start.saturating_sub(first)).unwrap_or(usize::MAX);
         self.entries
@@ -105,24 +105,24 @@ impl Cache {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::host::types::{LeaderId, LogId, Payload};
+    use crate::host::types::{EntryCommands, LeaderId, LogId};
 
-    fn entry(index: u64) -> Entry {
-        Entry {
+    fn entry(index: u64) -> HostedLogEntry {
+        HostedLogEntry {
             log_id: LogId::new(LeaderId::new(1, 1), index),
-            payload: EntryPayload::Normal(Payload::of(&[b"x"])),
+            payload: EntryPayload::Normal(EntryCommands::of(&[b"x"])),
         }
     }
 
-    fn filled(entries: u64) -> Cache {
-        let mut cache = Cache::default();
+    fn filled(entries: u64) -> LogEntryCache {
+        let mut cache = LogEntryCache::default();
         for index in 0..entries {
             cache.push(index, entry(index));
         }
         cache
     }
 
-    fn indexes(cache: &Cache, start: u64, end: u64) -> Vec<u64> {
+    fn indexes(cache: &LogEntryCache, start: u64, end: u64) -> Vec<u64> {
         cache.range(start, end).map(|e| e.log_id.index).collect()
     }
 

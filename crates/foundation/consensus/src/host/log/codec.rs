@@ -5,12 +5,12 @@ use serde::de::DeserializeOwned;
 
 use crate::host::types::GroupId;
 
-/// Version of every value's encoding: postcard of openraft 0.9's types, and of `Payload`.
+/// Version of every value's encoding: postcard of openraft 0.9's types, and of `EntryCommands`.
 const FORMAT: u8 = 1;
 
 /// The kinds of metadata rows that a Raft group has in the shared log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum MetadataRowKind {
     Vote = 1,
     Purged = 2,
     Flushed = 3,
@@ -25,7 +25,7 @@ pub(crate) fn entry_key(group: GroupId, index: u64) -> [u8; 16] {
 }
 
 /// The key of one of a group's metadata rows.
-pub(crate) fn meta_key(group: GroupId, kind: Kind) -> [u8; 9] {
+pub(crate) fn meta_key(group: GroupId, kind: MetadataRowKind) -> [u8; 9] {
     let mut key = [0; 9];
     key[..8].copy_from_slice(&group.0.to_be_bytes());
     key[8] = kind as u8;
@@ -59,7 +59,7 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::host::types::{Entry, LeaderId, LogId, Payload};
+    use crate::host::types::{EntryCommands, HostedLogEntry, LeaderId, LogId};
     use openraft::EntryPayload;
     use proptest::prelude::*;
 
@@ -72,11 +72,11 @@ mod tests {
 
         #[test]
         fn an_entry_comes_back_as_it_was(term: u64, voter: u64, index: u64, commands: Vec<Vec<u8>>) {
-            let entry = Entry {
+            let entry = HostedLogEntry {
                 log_id: LogId::new(LeaderId::new(term, voter), index),
-                payload: EntryPayload::Normal(Payload::of(&commands)),
+                payload: EntryPayload::Normal(EntryCommands::of(&commands)),
             };
-            let read: Entry = decode(&encode(&entry)).unwrap();
+            let read: HostedLogEntry = decode(&encode(&entry)).unwrap();
             prop_assert_eq!(read.log_id, entry.log_id);
             let EntryPayload::Normal(payload) = read.payload else { panic!("another kind") };
             prop_assert_eq!(payload.commands().unwrap(), commands.iter().map(Vec::as_slice).collect::<Vec<_>>());
@@ -97,9 +97,9 @@ mod tests {
     /// The expected bytes are written by hand from the format's description, so that any change of the format fails this test.
     #[test]
     fn the_bytes_of_an_entry_are_those_of_format_1() {
-        let entry = Entry {
+        let entry = HostedLogEntry {
             log_id: LogId::new(LeaderId::new(3, 2), 300),
-            payload: EntryPayload::Normal(Payload::of(&[b"ab"])),
+            payload: EntryPayload::Normal(EntryCommands::of(&[b"ab"])),
         };
         let expected = [1, 3, 2, 0xac, 0x02, 1, 6, 2, 0, 0, 0, b'a', b'b'];
         assert_eq!(encode(&entry), expected);

@@ -17,7 +17,7 @@ const MEMTABLE_BYTES: u64 = 32 << 20;
 
 /// A keyspace of the shared Raft log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Space {
+pub enum LogKeyspace {
     /// Raft log entries, keyed by the group's number and the entry's index.
     Entries,
     /// The Raft groups' metadata, such as votes, keyed by the group's number and the kind of metadata.
@@ -26,9 +26,9 @@ pub enum Space {
 
 /// A write or deletion of one row of the shared Raft log, on a simulated disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Change {
+pub struct LogRowChange {
     /// The keyspace of the shared Raft log that the row is in.
-    pub space: Space,
+    pub space: LogKeyspace,
     /// The row's key.
     pub key: Vec<u8>,
     /// The new value; none for a deletion.
@@ -36,16 +36,16 @@ pub struct Change {
 }
 
 /// Rows in the order of their keys.
-pub type Rows = Vec<(Vec<u8>, Vec<u8>)>;
+pub type LogRows = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// A simulated disk. Writes are readable at once, but a crash may lose them until they are synced.
 pub trait LogDisk: Send + Sync {
     /// Reads the value stored under a key; none if there is no such row.
-    fn get(&self, space: Space, key: &[u8]) -> Option<Vec<u8>>;
+    fn get(&self, space: LogKeyspace, key: &[u8]) -> Option<Vec<u8>>;
     /// The rows from one key to before another.
-    fn range(&self, space: Space, from: &[u8], to: &[u8]) -> Rows;
+    fn range(&self, space: LogKeyspace, from: &[u8], to: &[u8]) -> LogRows;
     /// Writes changes together: after a crash all of them are there or none.
-    fn write(&self, changes: Vec<Change>);
+    fn write(&self, changes: Vec<LogRowChange>);
     /// The simulated duration of this disk's next fsync.
     fn sync_time(&self) -> Duration;
     /// Makes all that was written durable.
@@ -57,7 +57,7 @@ pub trait LogDisk: Send + Sync {
 
 /// The storage of the shared Raft log: a fjall database, or a simulated disk.
 #[derive(Clone)]
-pub(crate) enum Disk {
+pub(crate) enum LogBackend {
     Fjall {
         db: Database,
         entries: Keyspace,
@@ -67,16 +67,16 @@ pub(crate) enum Disk {
 }
 
 /// A batch of row changes that is written to the shared Raft log atomically.
-pub(crate) enum Batch {
+pub(crate) enum LogWriteBatch {
     Fjall(encrypted::Batch),
-    Simulated(Vec<Change>),
+    Simulated(Vec<LogRowChange>),
 }
 
-impl Batch {
+impl LogWriteBatch {
     pub(crate) fn len(&self) -> usize {
         match self {
-            Batch::Fjall(batch) => batch.len(),
-            Batch::Simulated(changes) => changes.len(),
+            LogWriteBatch::Fjall(batch) => batch.len(),
+            LogWriteBatch::Simulated(changes) => changes.len(),
         }
     }
 }
@@ -89,31 +89,37 @@ fn end_of(group: GroupId) -> Vec<u8> {
     }
 }
 
-impl Disk {
+impl LogBackend {
     /// Opens the database in `folder`, or makes it there.
-    pub(crate) fn open(folder: &Path, cipher: &Cipher) -> fjall::Result<Disk> {
+    pub(crate) fn open(folder: &Path, cipher: &Cipher) -> fjall::Result<LogBackend> {
         let db = Database::open(folder, cipher, |builder| builder)?;
         let options = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
         let entries = db.keyspace("entries", options)?;
         let meta = db.keyspace("meta", KeyspaceCreateOptions::default)?;
-        Ok(Disk::Fjall { db, entries, meta })
+        Ok(LogBackend::Fjall { db, entries, meta })
     }
 
-    pub(crate) fn batch(&self) -> Batch {
+    pub(crate) fn batch(&self) -> LogWriteBatch {
         match self {
-            Disk::Fjall { db, .. } => Batch::Fjall(db.batch()),
-            Disk::Simulated(_) => Batch::Simulated(Vec::new()),
+            LogBackend::Fjall { db, .. } => LogWriteBatch::Fjall(db.batch()),
+            LogBackend::Simulated(_) => LogWriteBatch::Simulated(Vec::new()),
         }
     }
 
-    pub(crate) fn insert(&self, batch: &mut Batch, space: Space, key: &[u8], value: Vec<u8>) {
+    pub(crate) fn insert(
+        &self,
+        batch: &mut LogWriteBatch,
+        space: LogKeyspace,
+        key: &[u8],
+        value: Vec<u8>,
+    ) {
         match batch {
-            Batch::Fjall(batch) => {
+            LogWriteBatch::Fjall(batch) => {
                 if let Some(keyspace) = self.keyspace(space) {
                     batch.insert(keyspace, key, value);
                 }
             }
-            Batch::Simulated(changes) => changes.push(Change {
+            LogWriteBatch::Simulated(changes) => changes.push(LogRowChange {
                 space,
                 key: key.to_vec(),
                 value: Some(value),
@@ -121,14 +127,14 @@ impl Disk {
         }
     }
 
-    pub(crate) fn remove(&self, batch: &mut Batch, space: Space, key: &[u8]) {
+    pub(crate) fn remove(&self, batch: &mut LogWriteBatch, space: LogKeyspace, key: &[u8]) {
         match batch {
-            Batch::Fjall(batch) => {
+            LogWriteBatch::Fjall(batch) => {
                 if let Some(keyspace) = self.keyspace(space) {
                     batch.remove(keyspace, key);
                 }
             }
-            Batch::Simulated(changes) => changes.push(Change {
+            LogWriteBatch::Simulated(changes) => changes.push(LogRowChange {
                 space,
                 key: key.to_vec(),
                 value: None,
@@ -137,25 +143,25 @@ impl Disk {
     }
 
     /// The fjall keyspace; none on a simulated disk.
-    fn keyspace(&self, space: Space) -> Option<&Keyspace> {
+    fn keyspace(&self, space: LogKeyspace) -> Option<&Keyspace> {
         match (self, space) {
-            (Disk::Fjall { entries, .. }, Space::Entries) => Some(entries),
-            (Disk::Fjall { meta, .. }, Space::Meta) => Some(meta),
-            (Disk::Simulated(_), _) => None,
+            (LogBackend::Fjall { entries, .. }, LogKeyspace::Entries) => Some(entries),
+            (LogBackend::Fjall { meta, .. }, LogKeyspace::Meta) => Some(meta),
+            (LogBackend::Simulated(_), _) => None,
         }
     }
 
     /// Writes a batch; with `durable` it and all before it are synced.
-    pub(crate) fn commit(&self, batch: Batch, durable: bool) -> Result<(), String> {
+    pub(crate) fn commit(&self, batch: LogWriteBatch, durable: bool) -> Result<(), String> {
         match (self, batch) {
-            (Disk::Fjall { db, .. }, Batch::Fjall(batch)) => {
+            (LogBackend::Fjall { db, .. }, LogWriteBatch::Fjall(batch)) => {
                 batch.commit().map_err(|e| e.to_string())?;
                 if durable {
                     return db.sync().map_err(|e| e.to_string());
                 }
                 Ok(())
             }
-            (Disk::Simulated(disk), Batch::Simulated(changes)) => {
+            (LogBackend::Simulated(disk), LogWriteBatch::Simulated(changes)) => {
                 if !changes.is_empty() {
                     disk.write(changes);
                 }
@@ -164,7 +170,8 @@ impl Disk {
                 }
                 Ok(())
             }
-            (Disk::Fjall { .. }, Batch::Simulated(_)) | (Disk::Simulated(_), Batch::Fjall(_)) => {
+            (LogBackend::Fjall { .. }, LogWriteBatch::Simulated(_))
+            | (LogBackend::Simulated(_), LogWriteBatch::Fjall(_)) => {
                 Err(String::from("a batch of another disk"))
             }
         }
@@ -173,8 +180,8 @@ impl Disk {
     /// Reads the value under a key in the keyspace of the Raft groups' metadata.
     pub(crate) fn meta(&self, key: &[u8]) -> fjall::Result<Option<Vec<u8>>> {
         match self {
-            Disk::Fjall { meta, .. } => meta.get(key),
-            Disk::Simulated(disk) => Ok(disk.get(Space::Meta, key)),
+            LogBackend::Fjall { meta, .. } => meta.get(key),
+            LogBackend::Simulated(disk) => Ok(disk.get(LogKeyspace::Meta, key)),
         }
     }
 
@@ -182,12 +189,12 @@ impl Disk {
     pub(crate) fn last_entry(&self, group: GroupId) -> fjall::Result<Option<Vec<u8>>> {
         let prefix = group.0.to_be_bytes();
         match self {
-            Disk::Fjall { entries, .. } => {
+            LogBackend::Fjall { entries, .. } => {
                 let last = entries.prefix(prefix).next_back();
-                last.map(encrypted::Guard::value).transpose()
+                last.map(encrypted::EncryptedRow::value).transpose()
             }
-            Disk::Simulated(disk) => {
-                let mut rows = disk.range(Space::Entries, &prefix, &end_of(group));
+            LogBackend::Simulated(disk) => {
+                let mut rows = disk.range(LogKeyspace::Entries, &prefix, &end_of(group));
                 Ok(rows.pop().map(|(_, value)| value))
             }
         }
@@ -201,15 +208,15 @@ impl Disk {
         mut take: impl FnMut(&[u8]) -> Result<bool, E>,
     ) -> Result<(), E> {
         match self {
-            Disk::Fjall { entries, .. } => {
+            LogBackend::Fjall { entries, .. } => {
                 for item in entries.range(from..to) {
                     if !take(&item.value()?)? {
                         break;
                     }
                 }
             }
-            Disk::Simulated(disk) => {
-                for (_, value) in disk.range(Space::Entries, &from, &to) {
+            LogBackend::Simulated(disk) => {
+                for (_, value) in disk.range(LogKeyspace::Entries, &from, &to) {
                     if !take(&value)? {
                         break;
                     }
@@ -220,27 +227,33 @@ impl Disk {
     }
 
     /// The keys of all rows of a group.
-    pub(crate) fn keys_of(&self, group: GroupId, space: Space) -> fjall::Result<Vec<Vec<u8>>> {
+    pub(crate) fn keys_of(
+        &self,
+        group: GroupId,
+        space: LogKeyspace,
+    ) -> fjall::Result<Vec<Vec<u8>>> {
         let prefix = group.0.to_be_bytes();
         match (self, self.keyspace(space)) {
             (_, Some(keyspace)) => keyspace
                 .prefix(prefix)
                 .map(|item| Ok(item.key()?.to_vec()))
                 .collect(),
-            (Disk::Simulated(disk), None) => {
+            (LogBackend::Simulated(disk), None) => {
                 let rows = disk.range(space, &prefix, &end_of(group));
                 Ok(rows.into_iter().map(|(key, _)| key).collect())
             }
-            (Disk::Fjall { .. }, None) => Ok(Vec::new()),
+            (LogBackend::Fjall { .. }, None) => Ok(Vec::new()),
         }
     }
 
     /// All keys of the metadata keyspace.
     pub(crate) fn meta_keys(&self) -> fjall::Result<Vec<Vec<u8>>> {
         match self {
-            Disk::Fjall { meta, .. } => meta.iter().map(|row| Ok(row.key()?.to_vec())).collect(),
-            Disk::Simulated(disk) => {
-                let rows = disk.range(Space::Meta, &[], &[0xFF; 17]);
+            LogBackend::Fjall { meta, .. } => {
+                meta.iter().map(|row| Ok(row.key()?.to_vec())).collect()
+            }
+            LogBackend::Simulated(disk) => {
+                let rows = disk.range(LogKeyspace::Meta, &[], &[0xFF; 17]);
                 Ok(rows.into_iter().map(|(key, _)| key).collect())
             }
         }

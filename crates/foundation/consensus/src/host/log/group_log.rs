@@ -9,14 +9,14 @@ use openraft::{AnyError, ErrorSubject, ErrorVerb, StorageIOError};
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 
-use super::cache::{Cache, size};
-use super::codec::{DecodeError, Kind, decode, encode, entry_key, meta_key};
-use super::unsynced::Unsynced;
-use super::writer::{SharedLog, Write};
+use super::cache::{LogEntryCache, size};
+use super::codec::{DecodeError, MetadataRowKind, decode, encode, entry_key, meta_key};
+use super::unsynced::UnsyncedEntries;
+use super::writer::{QueuedLogWrite, SharedLog};
 use crate::host::blocking;
 use crate::host::clock::BootTime;
-use crate::host::guard::Guard;
-use crate::host::types::{Entry, GroupId, LogId, SnapshotMeta, StorageError, Vote};
+use crate::host::lease::RaftLeaseState;
+use crate::host::types::{GroupId, HostedLogEntry, LogId, SnapshotMeta, StorageError, Vote};
 use crate::types::VoterId;
 
 /// One Raft group's log entries, vote and lease state. Cheap to clone.
@@ -25,17 +25,17 @@ pub(crate) struct GroupLog {
     group: GroupId,
     own: VoterId,
     shared: Arc<SharedLog>,
-    state: Arc<Mutex<State>>,
-    guard: Arc<Mutex<Guard>>,
+    state: Arc<Mutex<GroupLogState>>,
+    guard: Arc<Mutex<RaftLeaseState>>,
     flushed: Arc<watch::Sender<Option<SnapshotMeta>>>,
 }
 
-struct State {
-    cache: Cache,
+struct GroupLogState {
+    cache: LogEntryCache,
     vote: Option<Vote>,
     purged: Option<LogId>,
     last: Option<LogId>,
-    unsynced: Unsynced,
+    unsynced: UnsyncedEntries,
     committed: Option<LogId>,
     is_busy: bool,
     appended_at: BootTime,
@@ -44,7 +44,7 @@ struct State {
 
 /// Why an entry cannot be read.
 #[derive(Debug, thiserror::Error)]
-enum ReadError {
+enum LogEntryReadError {
     #[error(transparent)]
     Disk(#[from] fjall::Error),
     #[error(transparent)]
@@ -67,12 +67,12 @@ impl GroupLog {
         own: VoterId,
         shared: Arc<SharedLog>,
     ) -> Result<GroupLog, StorageError> {
-        let vote: Option<Vote> = read_meta(&shared, group, Kind::Vote)?;
-        let purged = read_meta(&shared, group, Kind::Purged)?;
-        let flushed = read_meta(&shared, group, Kind::Flushed)?;
+        let vote: Option<Vote> = read_meta(&shared, group, MetadataRowKind::Vote)?;
+        let purged = read_meta(&shared, group, MetadataRowKind::Purged)?;
+        let flushed = read_meta(&shared, group, MetadataRowKind::Flushed)?;
         let last = match shared.disk.last_entry(group).map_err(|e| unreadable(&e))? {
             Some(bytes) => {
-                let entry: Entry = decode(&bytes).map_err(|e| unreadable(&e))?;
+                let entry: HostedLogEntry = decode(&bytes).map_err(|e| unreadable(&e))?;
                 Some(entry.log_id)
             }
             None => purged,
@@ -82,13 +82,13 @@ impl GroupLog {
             group,
             own,
             shared,
-            guard: Arc::new(Mutex::new(Guard::opened(vote.as_ref(), now))),
-            state: Arc::new(Mutex::new(State {
-                cache: Cache::default(),
+            guard: Arc::new(Mutex::new(RaftLeaseState::opened(vote.as_ref(), now))),
+            state: Arc::new(Mutex::new(GroupLogState {
+                cache: LogEntryCache::default(),
                 vote,
                 purged,
                 last,
-                unsynced: Unsynced::default(),
+                unsynced: UnsyncedEntries::default(),
                 committed: None,
                 is_busy: false,
                 appended_at: now,
@@ -98,12 +98,12 @@ impl GroupLog {
         })
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, GroupLogState> {
         self.state.lock().expect("no holder panics")
     }
 
     /// Locks this replica's lease state: its read lease as a leader, and its promise as a follower not to vote against the leader.
-    pub(crate) fn guard(&self) -> MutexGuard<'_, Guard> {
+    pub(crate) fn guard(&self) -> MutexGuard<'_, RaftLeaseState> {
         self.guard.lock().expect("no holder panics")
     }
 
@@ -173,7 +173,7 @@ impl GroupLog {
 
     /// Discards all of the group's Raft log entries, so that the log continues after `entry`, which the state machine has durably
     /// applied. The discarded entries are older than that, or were never committed. Call it before the log is used.
-    pub(crate) fn begin_behind(&self, entry: Option<LogId>) -> io::Result<()> {
+    pub(crate) fn reset_after(&self, entry: Option<LogId>) -> io::Result<()> {
         let Some(entry) = entry else {
             return Ok(());
         };
@@ -187,10 +187,14 @@ impl GroupLog {
             (first, last)
         };
         let encoded = encode(&entry);
-        self.shared
-            .write(self.group, Write::Meta(Kind::Purged, encoded))?;
+        self.shared.write(
+            self.group,
+            QueuedLogWrite::Meta(MetadataRowKind::Purged, encoded),
+        )?;
         match last {
-            Some(last) => self.shared.write(self.group, Write::Remove(first, last)),
+            Some(last) => self
+                .shared
+                .write(self.group, QueuedLogWrite::Remove(first, last)),
             None => Ok(()),
         }
     }
@@ -221,14 +225,16 @@ impl GroupLog {
         }
         // Queue the write of the flush position before notifying waiters. A log purge that relies on this position then reaches the
         // disk after it.
-        self.shared
-            .write(self.group, Write::Meta(Kind::Flushed, encode(meta)))?;
+        self.shared.write(
+            self.group,
+            QueuedLogWrite::Meta(MetadataRowKind::Flushed, encode(meta)),
+        )?;
         self.flushed.send_replace(Some(meta.clone()));
         Ok(())
     }
 
     /// Evicts cached entries of a group that has been idle since `since`.
-    pub(crate) fn cool(&self, since: BootTime) {
+    pub(crate) fn evict_if_idle(&self, since: BootTime) {
         let mut state = self.state();
         if state.appended_at < since {
             state.cache.clear(self.shared.durable());
@@ -238,7 +244,7 @@ impl GroupLog {
     /// Deletes the Raft group's log entries and metadata from disk. The group's log must not be used afterwards.
     pub(crate) async fn forget(&self) -> io::Result<()> {
         self.shared.barrier(self.group).await?;
-        self.shared.write(self.group, Write::Forget)?;
+        self.shared.write(self.group, QueuedLogWrite::Forget)?;
         self.shared.barrier(self.group).await
     }
 
@@ -247,12 +253,12 @@ impl GroupLog {
         start: u64,
         end: u64,
         bytes_max: usize,
-    ) -> Result<Vec<Entry>, StorageError> {
+    ) -> Result<Vec<HostedLogEntry>, StorageError> {
         let mut entries = Vec::new();
         let mut bytes = 0;
         let from = entry_key(self.group, start);
         let to = entry_key(self.group, end);
-        let take = |value: &[u8]| -> Result<bool, ReadError> {
+        let take = |value: &[u8]| -> Result<bool, LogEntryReadError> {
             bytes += value.len();
             if bytes > bytes_max && !entries.is_empty() {
                 return Ok(false);
@@ -271,7 +277,7 @@ impl GroupLog {
         start: u64,
         end: u64,
         bytes_max: usize,
-    ) -> Result<Vec<Entry>, StorageError> {
+    ) -> Result<Vec<HostedLogEntry>, StorageError> {
         let (start, end, cached_from) = {
             let state = self.state();
             // Clamp to the log's bounds: purged or truncated entries may still be on disk.
@@ -303,7 +309,10 @@ impl GroupLog {
     }
 }
 
-fn bounded<'a>(entries: impl Iterator<Item = &'a Entry>, bytes_max: usize) -> Vec<Entry> {
+fn bounded<'a>(
+    entries: impl Iterator<Item = &'a HostedLogEntry>,
+    bytes_max: usize,
+) -> Vec<HostedLogEntry> {
     let mut bytes = 0_usize;
     let mut taken = Vec::new();
     for entry in entries {
@@ -319,7 +328,7 @@ fn bounded<'a>(entries: impl Iterator<Item = &'a Entry>, bytes_max: usize) -> Ve
 fn read_meta<T: DeserializeOwned>(
     shared: &SharedLog,
     group: GroupId,
-    kind: Kind,
+    kind: MetadataRowKind,
 ) -> Result<Option<T>, StorageError> {
     let found = shared.disk.meta(&meta_key(group, kind));
     let Some(bytes) = found.map_err(|e| unreadable(&e))? else {

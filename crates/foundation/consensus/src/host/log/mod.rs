@@ -19,17 +19,17 @@
 //! - After a write or a sync that failed nothing is answered any more: the host is poisoned.
 //! - Entries that are not written yet are readable from memory.
 
-mod alone;
 mod cache;
 mod codec;
 mod disk;
+mod force_single_voter;
 mod group_log;
 mod unsynced;
 mod writer;
 
-pub use alone::leave_alone;
 pub(crate) use cache::entries_size;
-pub use disk::{Change, LogDisk, Rows, Space};
+pub use disk::{LogDisk, LogKeyspace, LogRowChange, LogRows};
+pub use force_single_voter::force_single_voter;
 pub(crate) use group_log::GroupLog;
 pub(crate) use writer::SharedLog;
 

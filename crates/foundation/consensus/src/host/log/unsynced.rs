@@ -12,9 +12,9 @@ use std::collections::VecDeque;
 /// The leader's Raft log entries that await their local fsync. Each has its log index, ascending, and the sequence number of the
 /// disk write that persists it.
 #[derive(Default)]
-pub(super) struct Unsynced(VecDeque<(u64, u64)>);
+pub(super) struct UnsyncedEntries(VecDeque<(u64, u64)>);
 
-impl Unsynced {
+impl UnsyncedEntries {
     pub(super) fn push(&mut self, index: u64, number: u64) {
         self.0.push_back((index, number));
     }
@@ -34,7 +34,7 @@ mod tests {
 
     #[test]
     fn a_commit_waits_for_its_own_entries_and_not_for_later_ones() {
-        let mut unsynced = Unsynced::default();
+        let mut unsynced = UnsyncedEntries::default();
         unsynced.push(10, 3);
         unsynced.push(11, 7);
         assert_eq!(unsynced.awaited_by(9, 0), None);

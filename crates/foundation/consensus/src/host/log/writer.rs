@@ -12,22 +12,22 @@ use tokio::sync::{Notify, oneshot, watch};
 
 use quorate_cipher::Cipher;
 
-use super::codec::{Kind, encode, entry_key, meta_key};
-use super::disk::{Batch, Disk, LogDisk, Space};
-use crate::host::faults::Faults;
-use crate::host::poison::Poison;
-use crate::host::types::{Entry, GroupId, Types};
+use super::codec::{MetadataRowKind, encode, entry_key, meta_key};
+use super::disk::{LogBackend, LogDisk, LogKeyspace, LogWriteBatch};
+use crate::host::faults::InjectedFaults;
+use crate::host::poison::PoisonFlag;
+use crate::host::types::{GroupId, HostedLogEntry, Types};
 
 /// Changes that go into one batch at most.
 const BATCH_CHANGES_MAX: usize = 4_096;
 
 /// One queued write to the shared log. Each group's writes reach the disk in queue order.
-pub(crate) enum Write {
+pub(crate) enum QueuedLogWrite {
     /// Appends Raft log entries, with the callback to notify once they are durable. A leader has no callback, and waits in
     /// [`SharedLog::synced`] instead.
-    Append(u64, Vec<Entry>, Option<LogFlushed<Types>>),
+    Append(u64, Vec<HostedLogEntry>, Option<LogFlushed<Types>>),
     /// A metadata row of the group.
-    Meta(Kind, Vec<u8>),
+    Meta(MetadataRowKind, Vec<u8>),
     /// Deletes the entries in an inclusive range of indexes.
     Remove(u64, u64),
     /// Deletes all of a Raft group's rows from the shared log.
@@ -36,22 +36,22 @@ pub(crate) enum Write {
     Barrier(oneshot::Sender<()>),
 }
 
-enum Message {
-    Write(GroupId, Write),
+enum LogWriterMessage {
+    Write(GroupId, QueuedLogWrite),
     Stop,
 }
 
 /// The log that a node's Raft groups share: its storage, and the queue to its writer thread.
 pub(crate) struct SharedLog {
-    pub(crate) disk: Disk,
-    pub(super) faults: Arc<Faults>,
-    queue: Sender<Message>,
+    pub(crate) disk: LogBackend,
+    pub(super) faults: Arc<InjectedFaults>,
+    queue: Sender<LogWriterMessage>,
     /// Wakes the writer of a simulated disk, which is a task.
     wakeup: Option<Arc<Notify>>,
     /// The number of the last append that is durable; appends are numbered in the order of the queue.
     durable: watch::Sender<u64>,
     numbers: Mutex<u64>,
-    poison: Arc<Poison>,
+    poison: Arc<PoisonFlag>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -60,10 +60,10 @@ impl SharedLog {
     pub(crate) fn open(
         folder: &Path,
         cipher: &Cipher,
-        poison: Arc<Poison>,
-        faults: Arc<Faults>,
+        poison: Arc<PoisonFlag>,
+        faults: Arc<InjectedFaults>,
     ) -> fjall::Result<SharedLog> {
-        let disk = Disk::open(folder, cipher)?;
+        let disk = LogBackend::open(folder, cipher)?;
         let (mut log, mut writer, waiting) = SharedLog::with(disk, poison, faults);
         let thread = std::thread::Builder::new()
             .name(String::from("group-log"))
@@ -76,25 +76,25 @@ impl SharedLog {
     /// The log on a simulated disk: its writer is a task of this runtime.
     pub(crate) fn simulated(
         disk: Arc<dyn LogDisk>,
-        poison: Arc<Poison>,
-        faults: Arc<Faults>,
+        poison: Arc<PoisonFlag>,
+        faults: Arc<InjectedFaults>,
     ) -> SharedLog {
         let wakeup = Arc::new(Notify::new());
         let (mut log, writer, waiting) =
-            SharedLog::with(Disk::Simulated(disk.clone()), poison, faults);
+            SharedLog::with(LogBackend::Simulated(disk.clone()), poison, faults);
         log.wakeup = Some(wakeup.clone());
         tokio::spawn(writer.run_simulated(disk, waiting, wakeup));
         log
     }
 
     fn with(
-        disk: Disk,
-        poison: Arc<Poison>,
-        faults: Arc<Faults>,
-    ) -> (SharedLog, Writer, Receiver<Message>) {
+        disk: LogBackend,
+        poison: Arc<PoisonFlag>,
+        faults: Arc<InjectedFaults>,
+    ) -> (SharedLog, SharedLogWriter, Receiver<LogWriterMessage>) {
         let (queue, waiting) = channel();
         let durable = watch::Sender::new(0);
-        let writer = Writer {
+        let writer = SharedLogWriter {
             disk: disk.clone(),
             poison: poison.clone(),
             faults: faults.clone(),
@@ -114,10 +114,10 @@ impl SharedLog {
     }
 
     /// Queues one Raft group's write to the shared log.
-    pub(crate) fn write(&self, group: GroupId, write: Write) -> io::Result<()> {
+    pub(crate) fn write(&self, group: GroupId, write: QueuedLogWrite) -> io::Result<()> {
         self.poison.check()?;
         self.queue
-            .send(Message::Write(group, write))
+            .send(LogWriterMessage::Write(group, write))
             .map_err(|_| io::Error::other("the log's writer ended"))?;
         if let Some(wakeup) = &self.wakeup {
             wakeup.notify_one();
@@ -129,26 +129,26 @@ impl SharedLog {
     pub(crate) fn append(
         &self,
         group: GroupId,
-        entries: Vec<Entry>,
+        entries: Vec<HostedLogEntry>,
         done: Option<LogFlushed<Types>>,
         numbered: impl FnOnce(u64),
     ) -> io::Result<()> {
         let mut number = self.numbers.lock().expect("no holder panics");
         *number += 1;
         numbered(*number);
-        self.write(group, Write::Append(*number, entries, done))
+        self.write(group, QueuedLogWrite::Append(*number, entries, done))
     }
 
     /// Waits until all writes that this caller has queued to the shared Raft log are durable.
     pub(crate) async fn barrier(&self, group: GroupId) -> io::Result<()> {
         let (done, waiting) = oneshot::channel();
-        self.write(group, Write::Barrier(done))?;
+        self.write(group, QueuedLogWrite::Barrier(done))?;
         waiting
             .await
             .map_err(|_| io::Error::other("the log could not be synced"))
     }
 
-    pub(crate) fn poison(&self) -> &Poison {
+    pub(crate) fn poison(&self) -> &PoisonFlag {
         &self.poison
     }
 
@@ -169,7 +169,7 @@ impl SharedLog {
 
     /// Writes everything queued, and stops the log's writer thread. Blocks.
     pub(crate) fn stop(&self) {
-        let _ = self.queue.send(Message::Stop);
+        let _ = self.queue.send(LogWriterMessage::Stop);
         let thread = self.thread.lock().expect("no holder panics").take();
         if let Some(thread) = thread
             && thread.join().is_err()
@@ -179,29 +179,29 @@ impl SharedLog {
     }
 }
 
-struct Writer {
-    disk: Disk,
-    poison: Arc<Poison>,
-    faults: Arc<Faults>,
+struct SharedLogWriter {
+    disk: LogBackend,
+    poison: Arc<PoisonFlag>,
+    faults: Arc<InjectedFaults>,
     durable: watch::Sender<u64>,
 }
 
 /// The notifications to send once a batch is durable.
 #[derive(Default)]
-struct Answers {
+struct SyncNotifications {
     appends: Vec<LogFlushed<Types>>,
     barriers: Vec<oneshot::Sender<()>>,
     number: u64,
 }
 
-impl Answers {
+impl SyncNotifications {
     fn are_awaited(&self) -> bool {
         self.number > 0 || !self.barriers.is_empty()
     }
 }
 
-impl Writer {
-    fn run(&mut self, waiting: &Receiver<Message>) {
+impl SharedLogWriter {
+    fn run(&mut self, waiting: &Receiver<LogWriterMessage>) {
         while let Ok(first) = waiting.recv() {
             let (batch, answers, stop) = self.gather(first, waiting);
             self.carry_out(batch, answers);
@@ -216,7 +216,7 @@ impl Writer {
     async fn run_simulated(
         self,
         disk: Arc<dyn LogDisk>,
-        waiting: Receiver<Message>,
+        waiting: Receiver<LogWriterMessage>,
         wakeup: Arc<Notify>,
     ) {
         loop {
@@ -240,9 +240,13 @@ impl Writer {
     }
 
     /// Collects the queued writes into one batch. True if the writer was told to stop.
-    fn gather(&self, first: Message, waiting: &Receiver<Message>) -> (Batch, Answers, bool) {
+    fn gather(
+        &self,
+        first: LogWriterMessage,
+        waiting: &Receiver<LogWriterMessage>,
+    ) -> (LogWriteBatch, SyncNotifications, bool) {
         let mut batch = self.disk.batch();
-        let mut answers = Answers::default();
+        let mut answers = SyncNotifications::default();
         let mut stop = self.take(first, &mut batch, &mut answers);
         while !stop && batch.len() < BATCH_CHANGES_MAX {
             match waiting.try_recv() {
@@ -254,40 +258,45 @@ impl Writer {
     }
 
     /// Adds a queued write to the batch. True if the message tells the writer to stop.
-    fn take(&self, message: Message, batch: &mut Batch, answers: &mut Answers) -> bool {
-        let Message::Write(group, write) = message else {
+    fn take(
+        &self,
+        message: LogWriterMessage,
+        batch: &mut LogWriteBatch,
+        answers: &mut SyncNotifications,
+    ) -> bool {
+        let LogWriterMessage::Write(group, write) = message else {
             return true;
         };
         match write {
-            Write::Append(number, entries, done) => {
+            QueuedLogWrite::Append(number, entries, done) => {
                 for entry in entries {
                     let key = entry_key(group, entry.log_id.index);
                     self.disk
-                        .insert(batch, Space::Entries, &key, encode(&entry));
+                        .insert(batch, LogKeyspace::Entries, &key, encode(&entry));
                 }
                 answers.appends.extend(done);
                 answers.number = number;
             }
-            Write::Meta(kind, value) => {
+            QueuedLogWrite::Meta(kind, value) => {
                 let key = meta_key(group, kind);
-                self.disk.insert(batch, Space::Meta, &key, value);
+                self.disk.insert(batch, LogKeyspace::Meta, &key, value);
             }
-            Write::Remove(from, to) => {
+            QueuedLogWrite::Remove(from, to) => {
                 for index in from..=to {
                     let key = entry_key(group, index);
-                    self.disk.remove(batch, Space::Entries, &key);
+                    self.disk.remove(batch, LogKeyspace::Entries, &key);
                 }
             }
-            Write::Forget => self.forget(group, batch),
-            Write::Barrier(done) => answers.barriers.push(done),
+            QueuedLogWrite::Forget => self.forget(group, batch),
+            QueuedLogWrite::Barrier(done) => answers.barriers.push(done),
         }
         false
     }
 
     /// Adds deletions of all of a group's stored rows to the batch. It cannot see rows written in the same batch, so callers must
     /// issue a barrier first.
-    fn forget(&self, group: GroupId, batch: &mut Batch) {
-        for space in [Space::Entries, Space::Meta] {
+    fn forget(&self, group: GroupId, batch: &mut LogWriteBatch) {
+        for space in [LogKeyspace::Entries, LogKeyspace::Meta] {
             match self.disk.keys_of(group, space) {
                 Ok(keys) => {
                     for key in keys {
@@ -299,7 +308,7 @@ impl Writer {
         }
     }
 
-    fn carry_out(&self, batch: Batch, answers: Answers) {
+    fn carry_out(&self, batch: LogWriteBatch, answers: SyncNotifications) {
         if let Err(why) = self.commit(batch, &answers) {
             self.poison
                 .set(&format!("the log cannot be written: {why}"));
@@ -321,7 +330,7 @@ impl Writer {
         }
     }
 
-    fn commit(&self, batch: Batch, answers: &Answers) -> Result<(), String> {
+    fn commit(&self, batch: LogWriteBatch, answers: &SyncNotifications) -> Result<(), String> {
         self.poison.check().map_err(|e| e.to_string())?;
         let awaited = answers.are_awaited();
         if awaited {

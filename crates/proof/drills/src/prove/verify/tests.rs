@@ -1,26 +1,26 @@
 //! Tests of the scenario checker, on observations that keep or violate each guarantee.
 
-use quorate_oracle::ledger::Attempt;
+use quorate_oracle::durability::WriteAttempt;
 
 use super::*;
-use crate::RowVerdict;
+use crate::ScenarioVerdict;
 
 const SECOND: u64 = 1_000_000;
 
 /// Builds observations with a write and a read each second, each identified by that second. The fault lasts from second 10 to 20,
 /// and the test ends at 30.
-fn calm(promise: Promise) -> Observed {
-    let attempt = |at: u64| Attempt {
+fn calm(promise: ServiceGuarantees) -> ProbeObservations {
+    let attempt = |at: u64| WriteAttempt {
         id: WriteId(at),
         start_us: at * SECOND,
         end_us: at * SECOND + 1,
-        outcome: Outcome::Acknowledged,
+        outcome: WriteOutcome::Acknowledged,
     };
-    let seen = |at| Sighting {
+    let seen = |at| ReadAfterWriteSample {
         id: WriteId(at),
         lag_us: None,
     };
-    Observed {
+    ProbeObservations {
         name: String::from("it"),
         promise,
         fault_times: ProbeTimes {
@@ -30,7 +30,7 @@ fn calm(promise: Promise) -> Observed {
             healed_us: 25 * SECOND,
             end_us: 30 * SECOND,
         },
-        history: History {
+        history: WriteHistory {
             attempts: (0..30).map(attempt).collect(),
         },
         rows: Ok((0..30).map(WriteId).collect()),
@@ -40,49 +40,56 @@ fn calm(promise: Promise) -> Observed {
     }
 }
 
-impl Observed {
-    fn losing(mut self, at: u64) -> Observed {
+impl ProbeObservations {
+    fn losing(mut self, at: u64) -> ProbeObservations {
         self.rows.as_mut().unwrap().retain(|id| id.0 != at);
         self
     }
 
-    fn with_row(mut self, at: u64) -> Observed {
+    fn with_row(mut self, at: u64) -> ProbeObservations {
         self.rows.as_mut().unwrap().push(WriteId(at));
         self
     }
 
-    fn ending(mut self, seconds: std::ops::Range<usize>, outcome: Outcome) -> Observed {
+    fn ending(
+        mut self,
+        seconds: std::ops::Range<usize>,
+        outcome: WriteOutcome,
+    ) -> ProbeObservations {
         for attempt in &mut self.history.attempts[seconds] {
             attempt.outcome = outcome;
         }
         self
     }
 
-    fn silent(self, seconds: std::ops::Range<usize>) -> Observed {
-        self.ending(seconds, Outcome::Unknown)
+    fn silent(self, seconds: std::ops::Range<usize>) -> ProbeObservations {
+        self.ending(seconds, WriteOutcome::Unknown)
     }
 
-    fn stale(mut self, at: usize) -> Observed {
+    fn stale(mut self, at: usize) -> ProbeObservations {
         self.sightings[at].lag_us = Some(4_000);
         self
     }
 
-    fn unread(mut self, seconds: std::ops::Range<usize>) -> Observed {
+    fn unread(mut self, seconds: std::ops::Range<usize>) -> ProbeObservations {
         self.answered_us.drain(seconds);
         self
     }
 }
 
-fn strong() -> Observed {
-    calm(Promise::STRONG)
+fn strong() -> ProbeObservations {
+    calm(ServiceGuarantees::STRONG)
 }
 
-fn waiting() -> Observed {
-    calm(Row::AuroraThreeCopies.promise()).silent(10..20)
+fn waiting() -> ProbeObservations {
+    calm(Scenario::AuroraThreeCopies.promise()).silent(10..20)
 }
 
-fn emptied() -> Observed {
-    calm(Promise::EMPTIED).silent(10..20).losing(3).losing(4)
+fn emptied() -> ProbeObservations {
+    calm(ServiceGuarantees::EMPTIED)
+        .silent(10..20)
+        .losing(3)
+        .losing(4)
 }
 
 #[test]
@@ -90,57 +97,63 @@ fn what_is_not_promised_breaks_nothing() {
     for part in [
         strong(),
         strong().silent(10..14).losing(11),
-        calm(Promise::EVENTUAL).stale(12),
-        calm(Row::RedisNoWait.promise()).stale(2).losing(9),
+        calm(ServiceGuarantees::EVENTUAL).stale(12),
+        calm(Scenario::RedisNoWait.promise()).stale(2).losing(9),
         waiting(),
-        calm(Promise::UNNOTICED),
+        calm(ServiceGuarantees::UNNOTICED),
         emptied().stale(4),
     ] {
-        let report = verify(Row::MultiAz, &[part]);
-        assert_eq!(report.verdict, RowVerdict::Held, "{report:?}");
+        let report = verify(Scenario::MultiAz, &[part]);
+        assert_eq!(report.verdict, ScenarioVerdict::Held, "{report:?}");
     }
 }
 
 #[test]
 fn each_broken_promise_is_named() {
-    let unreadable = Observed {
+    let unreadable = ProbeObservations {
         rows: Err(String::from("refused")),
         ..strong()
     };
     for (part, expected) in [
         (strong().losing(9), "1 acknowledged writes were lost"),
-        (calm(Promise::EVENTUAL).losing(9), "were lost"),
+        (calm(ServiceGuarantees::EVENTUAL).losing(9), "were lost"),
         (waiting().losing(9), "were lost"),
         (emptied().losing(22), "1 acknowledged writes were lost"),
         (
-            calm(Promise::UNNOTICED).silent(10..12),
+            calm(ServiceGuarantees::UNNOTICED).silent(10..12),
             "2 writes and 0 reads failed",
         ),
         (
-            Observed {
+            ProbeObservations {
                 failed_reads: 3,
-                ..calm(Promise::UNNOTICED)
+                ..calm(ServiceGuarantees::UNNOTICED)
             },
             "3 reads failed",
         ),
         (strong().with_row(3), "there twice"),
-        (calm(Row::RedisNoWait.promise()).with_row(3), "there twice"),
+        (
+            calm(Scenario::RedisNoWait.promise()).with_row(3),
+            "there twice",
+        ),
         (strong().with_row(99), "have no writer"),
-        (strong().ending(3..4, Outcome::Failed), "refused writes"),
+        (
+            strong().ending(3..4, WriteOutcome::Failed),
+            "refused writes",
+        ),
         (unreadable, "could not be read back: refused"),
         (strong().stale(12), "1 reads missed"),
         (strong().unread(10..30), "no read was answered"),
         (waiting().unread(12..20), "reads stopped"),
         (strong().silent(10..20), "while the fault lasted"),
         (
-            waiting().ending(15..16, Outcome::Acknowledged),
+            waiting().ending(15..16, WriteOutcome::Acknowledged),
             "too few copies",
         ),
         (waiting().silent(20..26), "did not resume"),
         (emptied().silent(20..30), "did not resume"),
     ] {
-        let report = verify(Row::MultiAz, &[part]);
-        assert_eq!(report.verdict, RowVerdict::Broken, "{expected}");
+        let report = verify(Scenario::MultiAz, &[part]);
+        assert_eq!(report.verdict, ScenarioVerdict::Broken, "{expected}");
         assert!(
             matches!(&report.reasons[..], [only] if only.contains(expected)),
             "{expected}: {report:?}"
@@ -150,14 +163,14 @@ fn each_broken_promise_is_named() {
 
 #[test]
 fn only_the_dead_node_may_lose_keys() {
-    let spared = Observed {
+    let spared = ProbeObservations {
         name: String::from("node 2"),
         ..strong()
     };
-    let held = verify(Row::Memcached, &[emptied(), spared.clone()]);
-    assert_eq!(held.verdict, RowVerdict::Held);
+    let held = verify(Scenario::Memcached, &[emptied(), spared.clone()]);
+    assert_eq!(held.verdict, ScenarioVerdict::Held);
     assert!(held.notes[0].contains("lost 2 keys. The other nodes lost 0"));
-    let broken = verify(Row::Memcached, &[emptied(), spared.losing(1)]);
+    let broken = verify(Scenario::Memcached, &[emptied(), spared.losing(1)]);
     assert_eq!(
         broken.reasons,
         ["On node 2, 1 acknowledged writes were lost."]
@@ -167,10 +180,10 @@ fn only_the_dead_node_may_lose_keys() {
 #[test]
 fn a_row_adds_up_its_parts_and_shows_the_longest_gap() {
     let parts = [
-        calm(Promise::EVENTUAL).silent(10..13).stale(1),
+        calm(ServiceGuarantees::EVENTUAL).silent(10..13).stale(1),
         emptied().stale(3),
     ];
-    let expected = Measured {
+    let expected = ScenarioMeasurements {
         without_writes_us: 10 * SECOND + 2,
         acknowledged: 47,
         lost: 2,
@@ -181,5 +194,5 @@ fn a_row_adds_up_its_parts_and_shows_the_longest_gap() {
         lag_p99_us: 4_000,
         lag_max_us: 4_000,
     };
-    assert_eq!(verify(Row::Memcached, &parts).measured, Some(expected));
+    assert_eq!(verify(Scenario::Memcached, &parts).measured, Some(expected));
 }

@@ -19,16 +19,16 @@ use quorate_archive::{Archive, ArchiveError};
 use quorate_base::UnixMillis;
 use quorate_control::next_tick;
 use quorate_rds::clusters::backup::is_archived_asleep;
-use quorate_rds::clusters::model::{Cluster, ClusterBackup, RunOf};
-use quorate_rds::clusters::records::{self, ArchivedFile};
-use quorate_volume::Layout;
+use quorate_rds::clusters::model::{AttemptOwner, Cluster, ClusterBackup};
+use quorate_rds::clusters::transitions::{self, ArchivedFile};
+use quorate_volume::VolumeLayout;
 use quorate_volume::protocol::{Lsn, VolumeId};
-use quorate_volume::redo::{ReadError, RedoEntry, RedoHeader, RedoSource, TimeMark};
+use quorate_volume::redo::{LsnTimestamp, RedoEntry, RedoHeader, RedoReadError, RedoSource};
 
-use crate::agent::backup::spool::{Spool, Waiting};
-use crate::agent::host::AuroraHost;
-use crate::agent::layout::layout_of;
-use crate::agent::transfer::TransferError;
+use crate::agent::backup::spool::{ClosedSpoolFile, LogUploadSpool};
+use crate::agent::dependencies::AuroraAgentHost;
+use crate::agent::volume_copy::VolumeCopyError;
+use crate::agent::volume_layout::layout_of;
 
 /// The longest interval between polls of the log.
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -39,14 +39,14 @@ const ASLEEP_HOLD_EVERY: Duration = Duration::from_secs(25);
 /// How long uploads of log may fail before another node takes over the archiving.
 const STORE_WITHIN: Duration = Duration::from_secs(30);
 
-struct Archiver<'a> {
-    host: &'a Arc<AuroraHost>,
+struct VolumeLogArchiver<'a> {
+    host: &'a Arc<AuroraAgentHost>,
     archive: Archive,
     resource_id: &'a str,
-    run: RunOf,
-    layout: Layout,
+    run: AttemptOwner,
+    layout: VolumeLayout,
     source: RedoSource,
-    spool: Spool,
+    spool: LogUploadSpool,
     /// The LSN up to which the volume's log is archived.
     stored: Lsn,
     /// The LSN up to which the archiver has read the log from the segments.
@@ -67,41 +67,43 @@ struct Archiver<'a> {
 
 /// Archives a volume's log until an error stops it.
 pub(super) async fn archive_log(
-    host: &Arc<AuroraHost>,
+    host: &Arc<AuroraAgentHost>,
     resource_id: &str,
-    run: RunOf,
-) -> Result<!, TransferError> {
-    let mut archiver = Archiver::begin(host, resource_id, run).await?;
+    run: AttemptOwner,
+) -> Result<!, VolumeCopyError> {
+    let mut archiver = VolumeLogArchiver::begin(host, resource_id, run).await?;
     let every = host.config.backup_every;
     loop {
         let read = archiver.read_on().await;
-        if let Err(TransferError::Read(ReadError::Gone(_)) | TransferError::Behind(_)) = &read {
+        if let Err(VolumeCopyError::Read(RedoReadError::Gone(_)) | VolumeCopyError::Behind(_)) =
+            &read
+        {
             archiver.end_chain(&read).await?;
         }
         read?;
         archiver.store(every).await?;
         archiver.hold().await;
         next_tick(POLL_EVERY.min(every)).await;
-        archiver.rest_while_asleep().await?;
+        archiver.wait_while_paused().await?;
     }
 }
 
-impl<'a> Archiver<'a> {
+impl<'a> VolumeLogArchiver<'a> {
     /// Resumes log archiving from the position in the catalog. Without one, begins a new gapless log chain.
     async fn begin(
-        host: &'a Arc<AuroraHost>,
+        host: &'a Arc<AuroraAgentHost>,
         resource_id: &'a str,
-        run: RunOf,
-    ) -> Result<Archiver<'a>, TransferError> {
+        run: AttemptOwner,
+    ) -> Result<VolumeLogArchiver<'a>, VolumeCopyError> {
         let archive = host.archive_or_error()?.clone();
         let volume = VolumeId(resource_id.to_owned());
         let layout = layout_of(host.base.catalog.view(), &volume)?;
-        let layout = layout.ok_or(TransferError::Late("the volume is not placed"))?;
+        let layout = layout.ok_or(VolumeCopyError::Late("the volume is not placed"))?;
         let own = host.base.config.node.clone();
         let id = rand::rng().random();
         let source = RedoSource::new(host.caller.clone(), layout.clone(), own, id);
         let backup = host.base.catalog.read::<ClusterBackup>(resource_id).await?;
-        let backup = backup.ok_or(TransferError::Overruled)?.record;
+        let backup = backup.ok_or(VolumeCopyError::Overruled)?.record;
         let goes_on = backup.open_chain().map(|chain| (chain.end(), chain.until));
         let now = UnixMillis::now();
         let (after, until) = match goes_on {
@@ -118,8 +120,8 @@ impl<'a> Archiver<'a> {
             number: 0,
             after,
         };
-        let mut archiver = Archiver {
-            spool: Spool::new(&host.config.transfers, header),
+        let mut archiver = VolumeLogArchiver {
+            spool: LogUploadSpool::new(&host.config.transfers, header),
             host,
             archive,
             resource_id,
@@ -145,8 +147,8 @@ impl<'a> Archiver<'a> {
 
     /// Begins a log chain by uploading an empty first file. If that fails, no chain begins and segments retain no log for
     /// archiving.
-    async fn begin_chain(&mut self, now: UnixMillis) -> Result<(), TransferError> {
-        let begin = TimeMark {
+    async fn begin_chain(&mut self, now: UnixMillis) -> Result<(), VolumeCopyError> {
+        let begin = LsnTimestamp {
             lsn: self.read,
             at: UnixMillis::now(),
         };
@@ -157,13 +159,13 @@ impl<'a> Archiver<'a> {
         let file = self.describe(&first);
         self.store_file(&file, &first).await?;
         let run = self.run;
-        self.update_record(|backup| records::log_begun(backup, run, &file, now))
+        self.update_record(|backup| transitions::log_begun(backup, run, &file, now))
             .await
     }
 
-    fn describe(&self, waiting: &Waiting) -> ArchivedFile {
+    fn describe(&self, waiting: &ClosedSpoolFile) -> ArchivedFile {
         let folder = ClusterBackup::folder(self.resource_id);
-        let RunOf { number, run } = self.run;
+        let AttemptOwner { number, run } = self.run;
         ArchivedFile {
             folder: format!("{folder}/log/{number}-{run:016x}-{}", waiting.folder),
             number: waiting.number,
@@ -174,7 +176,11 @@ impl<'a> Archiver<'a> {
         }
     }
 
-    async fn store_file(&self, file: &ArchivedFile, from: &Waiting) -> Result<(), TransferError> {
+    async fn store_file(
+        &self,
+        file: &ArchivedFile,
+        from: &ClosedSpoolFile,
+    ) -> Result<(), VolumeCopyError> {
         let name = format!("{}/{:08}.log", file.folder, file.number);
         match self.archive.store_scratch(&name.parse()?, &from.file).await {
             // If the object exists, the reply to an earlier upload was lost: no other archiver uses the name.
@@ -187,7 +193,7 @@ impl<'a> Archiver<'a> {
     async fn update_record(
         &mut self,
         change: impl Fn(&ClusterBackup) -> Option<ClusterBackup>,
-    ) -> Result<(), TransferError> {
+    ) -> Result<(), VolumeCopyError> {
         let was_recorded = AtomicBool::new(false);
         let noted = |backup: &ClusterBackup| {
             let next = change(backup);
@@ -196,14 +202,14 @@ impl<'a> Archiver<'a> {
         };
         self.host.change_backup(self.resource_id, noted).await?;
         if !was_recorded.load(Ordering::Relaxed) {
-            return Err(TransferError::Overruled);
+            return Err(VolumeCopyError::Overruled);
         }
         self.recorded_at = Instant::now();
         Ok(())
     }
 
     /// Reads more of the volume's log, up to its durable LSN.
-    async fn read_on(&mut self) -> Result<(), TransferError> {
+    async fn read_on(&mut self) -> Result<(), VolumeCopyError> {
         let volume = VolumeId(self.resource_id.to_owned());
         if let Some(layout) = layout_of(self.host.base.catalog.view(), &volume)?
             && layout != self.layout
@@ -231,7 +237,7 @@ impl<'a> Archiver<'a> {
             loop {
                 let entries = match reading.next_entries().await {
                     Ok(entries) => entries,
-                    Err(e @ ReadError::Gone(_)) => return Err(e.into()),
+                    Err(e @ RedoReadError::Gone(_)) => return Err(e.into()),
                     Err(e) => {
                         tracing::debug!(volume = %volume, error = %e, "reading the log cannot continue");
                         break;
@@ -255,7 +261,7 @@ impl<'a> Archiver<'a> {
     }
 
     /// Uploads the pending files, and records the progress in the catalog, even if there were no writes.
-    async fn store(&mut self, every: Duration) -> Result<(), TransferError> {
+    async fn store(&mut self, every: Duration) -> Result<(), VolumeCopyError> {
         self.spool.end_when_older(every)?;
         while let Some(first) = self.spool.waiting.front() {
             let file = self.describe(first);
@@ -269,27 +275,27 @@ impl<'a> Archiver<'a> {
                 };
             }
             self.failing = None;
-            self.claim(file.end);
+            self.advance_restorable_time(file.end);
             let run = self.run;
             let until = self.until;
             let file = ArchivedFile { until, ..file };
-            self.update_record(|backup| records::log_archived(backup, run, &file))
+            self.update_record(|backup| transitions::log_archived(backup, run, &file))
                 .await?;
             self.stored = file.end;
             self.spool.waiting.pop_front();
         }
         if self.spool.is_empty() && self.recorded_at.elapsed() >= every {
-            self.claim(self.stored);
+            self.advance_restorable_time(self.stored);
             let run = self.run;
             let until = self.until;
-            self.update_record(|backup| records::log_idle(backup, run, until))
+            self.update_record(|backup| transitions::log_idle(backup, run, until))
                 .await?;
         }
         Ok(())
     }
 
     /// Advances the restorable time, given that the log is archived up to `archived`.
-    fn claim(&mut self, archived: Lsn) {
+    fn advance_restorable_time(&mut self, archived: Lsn) {
         while let Some((bound, at)) = self.claims.front().copied()
             && bound <= archived
         {
@@ -299,7 +305,7 @@ impl<'a> Archiver<'a> {
     }
 
     /// Waits while the cluster is paused.
-    async fn rest_while_asleep(&mut self) -> Result<(), TransferError> {
+    async fn wait_while_paused(&mut self) -> Result<(), VolumeCopyError> {
         let view = self.host.base.catalog.view();
         let mut wakeup = view.subscribe();
         let mut holds = tokio::time::interval(ASLEEP_HOLD_EVERY);
@@ -329,12 +335,15 @@ impl<'a> Archiver<'a> {
     }
 
     /// Records that the archived log has a gap from here on, and releases the segments' hold.
-    async fn end_chain(&mut self, read: &Result<(), TransferError>) -> Result<(), TransferError> {
+    async fn end_chain(
+        &mut self,
+        read: &Result<(), VolumeCopyError>,
+    ) -> Result<(), VolumeCopyError> {
         let why = read.as_ref().err().map(ToString::to_string);
         let why = why.unwrap_or_default();
-        self.source.let_go().await;
+        self.source.release_hold().await;
         let run = self.run;
-        self.update_record(|backup| records::log_ended(backup, run, &why))
+        self.update_record(|backup| transitions::log_ended(backup, run, &why))
             .await
     }
 }

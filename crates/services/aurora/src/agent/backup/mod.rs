@@ -8,7 +8,7 @@
 //! - Segments retain a bounded amount of log for the archive. An archiver that lags too far releases that log, and records the gap.
 
 mod archiver;
-mod run;
+mod archiver_loop;
 mod spool;
 
-pub(super) use run::run;
+pub(super) use archiver_loop::run;

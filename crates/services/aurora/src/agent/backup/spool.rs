@@ -8,10 +8,10 @@ use std::time::Duration;
 use quorate_base::UnixMillis;
 use quorate_cipher::ScratchFile;
 use quorate_volume::protocol::Lsn;
-use quorate_volume::redo::{RedoEntry, RedoHeader, RedoWriter, TimeMark};
+use quorate_volume::redo::{LsnTimestamp, RedoEntry, RedoHeader, RedoWriter};
 use tokio::time::Instant;
 
-use crate::agent::transfer::TransferError;
+use crate::agent::volume_copy::VolumeCopyError;
 
 /// Once a local file of volume log that awaits archiving has this many bytes, it is closed at the log's next timestamp entry.
 const FILE_BYTES: u64 = 16 << 20;
@@ -21,16 +21,16 @@ const FOLDER_FILES_MAX: u64 = 512;
 const WAITING_BYTES_MAX: u64 = 1 << 30;
 
 /// A closed local file of a volume's log that awaits upload to the archive.
-pub(super) struct Waiting {
+pub(super) struct ClosedSpoolFile {
     pub(super) file: ScratchFile,
     pub(super) folder: u32,
     pub(super) number: u64,
     pub(super) after: Lsn,
-    pub(super) end: TimeMark,
+    pub(super) end: LsnTimestamp,
     bytes: u64,
 }
 
-struct Open {
+struct OpenSpoolFile {
     writer: RedoWriter<BufWriter<ScratchFile>>,
     number: u64,
     after: Lsn,
@@ -38,22 +38,22 @@ struct Open {
 }
 
 /// The local queue of log files that await upload to the archive, in log order.
-pub(super) struct Spool {
+pub(super) struct LogUploadSpool {
     place: PathBuf,
     /// The header of the next log file that the spool begins.
     header: RedoHeader,
     /// The number, from 0, of the archive folder that the next log file goes into.
     folder: u32,
-    open: Option<Open>,
-    pub(super) waiting: VecDeque<Waiting>,
+    open: Option<OpenSpoolFile>,
+    pub(super) waiting: VecDeque<ClosedSpoolFile>,
     /// The last timestamp written into the spooled log. Timestamps never decrease while one archiver runs.
     last: UnixMillis,
 }
 
-impl Spool {
+impl LogUploadSpool {
     /// Creates a spool whose files continue from the header's LSN and file number.
-    pub(super) fn new(place: &Path, header: RedoHeader) -> Spool {
-        Spool {
+    pub(super) fn new(place: &Path, header: RedoHeader) -> LogUploadSpool {
+        LogUploadSpool {
             place: place.to_owned(),
             header,
             folder: 0,
@@ -74,13 +74,13 @@ impl Spool {
     }
 
     /// Appends a few megabytes of log entries to the open file, without fsync. Blocks.
-    pub(super) fn put(&mut self, entries: Vec<RedoEntry>) -> Result<(), TransferError> {
+    pub(super) fn put(&mut self, entries: Vec<RedoEntry>) -> Result<(), VolumeCopyError> {
         for mut entry in entries {
             let open = match &mut self.open {
                 Some(open) => open,
                 None => {
                     let file = BufWriter::with_capacity(1 << 16, ScratchFile::new_in(&self.place)?);
-                    self.open.insert(Open {
+                    self.open.insert(OpenSpoolFile {
                         writer: RedoWriter::new(file, &self.header)?,
                         number: self.header.number,
                         after: self.header.after,
@@ -101,7 +101,7 @@ impl Spool {
     }
 
     /// Closes the spool's open log file, if it was begun at least `than` ago. Blocks.
-    pub(super) fn end_when_older(&mut self, than: Duration) -> Result<(), TransferError> {
+    pub(super) fn end_when_older(&mut self, than: Duration) -> Result<(), VolumeCopyError> {
         match &self.open {
             Some(open) if open.since.elapsed() >= than => self.end_file(),
             _ => Ok(()),
@@ -109,8 +109,8 @@ impl Spool {
     }
 
     /// Closes the open file, if its last entry is a timestamp.
-    fn end_file(&mut self) -> Result<(), TransferError> {
-        let is_complete = |open: &mut Open| open.writer.end().is_some();
+    fn end_file(&mut self) -> Result<(), VolumeCopyError> {
+        let is_complete = |open: &mut OpenSpoolFile| open.writer.end().is_some();
         let Some(open) = self.open.take_if(is_complete) else {
             return Ok(());
         };
@@ -118,8 +118,8 @@ impl Spool {
         let bytes = open.writer.bytes();
         let end = end.expect("it was checked just before");
         let file = open.writer.finish()?.into_inner();
-        self.waiting.push_back(Waiting {
-            file: file.map_err(|e| TransferError::Io(e.into_error()))?,
+        self.waiting.push_back(ClosedSpoolFile {
+            file: file.map_err(|e| VolumeCopyError::Io(e.into_error()))?,
             folder: self.folder,
             number: open.number,
             after: open.after,
@@ -136,11 +136,11 @@ impl Spool {
     }
 
     /// Fails if the upload backlog exceeds its limit.
-    pub(super) fn check_bound(&self) -> Result<(), TransferError> {
+    pub(super) fn check_bound(&self) -> Result<(), VolumeCopyError> {
         let open = self.open.as_ref().map_or(0, |open| open.writer.bytes());
         let waiting: u64 = self.waiting.iter().map(|file| file.bytes).sum();
         if open + waiting > WAITING_BYTES_MAX {
-            return Err(TransferError::Behind((open + waiting) >> 20));
+            return Err(VolumeCopyError::Behind((open + waiting) >> 20));
         }
         Ok(())
     }
@@ -152,7 +152,7 @@ mod tests {
 
     use super::*;
 
-    fn spool(place: &Path) -> Spool {
+    fn spool(place: &Path) -> LogUploadSpool {
         let header = RedoHeader {
             compresses: true,
             volume: VolumeId("cluster-TEST".into()),
@@ -161,11 +161,11 @@ mod tests {
             number: 3,
             after: Lsn(10),
         };
-        Spool::new(place, header)
+        LogUploadSpool::new(place, header)
     }
 
     fn time_mark(at: u64) -> RedoEntry {
-        RedoEntry::TimeMark(TimeMark {
+        RedoEntry::TimeMark(LsnTimestamp {
             lsn: Lsn(10),
             at: UnixMillis(at),
         })

@@ -2,10 +2,13 @@
 //!
 //! The rest of the agent handles mounts, epochs and roles, and asks this module for an engine in a given role.
 
-mod functions;
 mod mysql;
 mod postgres;
 mod server;
+mod sql_functions;
 
-use server::{ClusterEngine, ClusterServer, Launch, ReplaceableServer, limits};
-pub(super) use server::{Engine, Following, Part, Server, SharingServer, Stop};
+use server::{ClusterEngine, ClusterServer, EngineStartOptions, ReplaceableReader, limits};
+pub(super) use server::{
+    EngineRole, EngineShutdownMode, PhysicalReplicationServer, ReaderReplicationStatus,
+    RunningEngine, ServerHandle,
+};

@@ -9,68 +9,74 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use quorate_base::Boxed;
+use quorate_base::BoxedFuture;
 use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 use quorate_mysql::{
-    AuroraFacts, Blockers, Bootstrap, Flavour, FollowState, MysqlConfig, MysqlHost, MysqlPaths,
-    MysqlRole, MysqlServer, MysqlUpgrade, MysqlUpgradeTool, Pair, PasswordHash, REPLICATION_USER,
-    RunningMysql, Source, admin_password, bootstrap, follow, has_logged_unrepeatable,
-    install_in_place, keep_applying, keep_configuration, keep_external_source, keep_logs, keep_up,
-    server_id, stand_alone,
+    ApplierBlockers, AuroraDriverInfo, BootstrapSettings, Flavour, FollowerStatus, MysqlConfig,
+    MysqlEnvironment, MysqlPaths, MysqlRole, MysqlServer, MysqlUpgrade, MysqlUpgradeTool,
+    PasswordHash, REPLICATION_USER, RunningMysql, SemiSyncRole, SourceSettings, admin_password,
+    bootstrap, follow, has_logged_unrepeatable, install_in_place, keep_applying,
+    keep_configuration, keep_external_source, keep_logs, reset_replication, run_migrations,
+    server_id,
 };
 use quorate_mysql::{LOWER_CASE, apply_rest, note_disabled_events, record_table_case};
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
-use quorate_rds::offerings::{Program, aurora_version};
-use quorate_rds_agent::{StepError, listen_address};
-use quorate_region::EngineIssuer;
+use quorate_rds::offerings::{EngineProgram, aurora_version};
+use quorate_rds_agent::{ReconcileError, listen_address};
+use quorate_region::EngineCertificateIssuer;
 use tokio::time::Instant;
 
 use super::{
-    ClusterEngine, ClusterServer, Following, Launch, Part, ReplaceableServer, Server, limits,
+    ClusterEngine, ClusterServer, EngineRole, EngineStartOptions, ReaderReplicationStatus,
+    ReplaceableReader, ServerHandle, limits,
 };
-use crate::agent::assignment::Assignment;
-use crate::agent::lags::Lags;
-use crate::agent::member::Member;
+use crate::agent::assignment::MemberAssignment;
+use crate::agent::member_state::LocalMember;
+use crate::agent::reader_lags::ReaderLags;
 
 /// The timeout for applying the relay log in a promotion. A promotion that needs longer continues in the next step.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running server and its replication state.
-pub(in crate::agent) struct ClusterMysql {
+pub(in crate::agent) struct MysqlClusterServer {
     pub(in crate::agent) running: Arc<RunningMysql>,
-    followed: Mutex<Followed>,
-    lags: tokio::sync::Mutex<Lags>,
-    blockers: tokio::sync::Mutex<Blockers>,
+    followed: Mutex<MysqlReplicationState>,
+    lags: tokio::sync::Mutex<ReaderLags>,
+    blockers: tokio::sync::Mutex<ApplierBlockers>,
 }
 
 #[derive(Default)]
-struct Followed {
+struct MysqlReplicationState {
     /// The writer that this server was configured to replicate from.
     source: Option<SocketAddr>,
     /// When this server was last seen to have applied all that it had received.
     caught_up: Option<Instant>,
 }
 
-pub(super) struct Mysql;
+pub(super) struct MysqlEngine;
 
 #[async_trait]
-impl ClusterEngine for Mysql {
+impl ClusterEngine for MysqlEngine {
     fn shares_files(&self) -> bool {
         // MySQL's readers cannot share the writer's files: a reader that applies the binlog puts the same rows into different pages
         // than the writer.
         false
     }
 
-    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+    async fn make_files(
+        &self,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         member.make_mysql_files(assignment).await
     }
 
     async fn prepare_snapshot(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         let server = MysqlServer::new(
             member.mysql(assignment)?,
             member.mysql_paths()?,
@@ -81,10 +87,10 @@ impl ClusterEngine for Mysql {
 
     async fn launch(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        launch: Launch,
-    ) -> Result<(Server, String), StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        launch: EngineStartOptions,
+    ) -> Result<(ServerHandle, String), ReconcileError> {
         let host = member
             .host
             .base
@@ -93,7 +99,7 @@ impl ClusterEngine for Mysql {
         let version = host.install.version.to_string();
         let server = member.launch_mysql(assignment, host, launch).await?;
         Ok((
-            Server {
+            ServerHandle {
                 sql: server.running.clone(),
                 replaceable: Some(server.clone()),
                 cluster: server,
@@ -105,37 +111,41 @@ impl ClusterEngine for Mysql {
 }
 
 #[async_trait]
-impl ClusterServer for ClusterMysql {
+impl ClusterServer for MysqlClusterServer {
     async fn make_accounts(
         &self,
-        _member: &Member,
-        assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        _member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         make_accounts(assignment, self).await
     }
 
     async fn renew_roles(
         &self,
-        _member: &Member,
-        _assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        _member: &LocalMember,
+        _assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         Ok(())
     }
 
     async fn keep_up(&self, master_user: &str) -> Result<(), EngineError> {
-        keep_up(&self.running, master_user).await
+        run_migrations(&self.running, master_user).await
     }
 
     async fn give_parameters(
         &self,
-        _member: &Member,
-        _assignment: &Assignment,
+        _member: &LocalMember,
+        _assignment: &MemberAssignment,
         wanted: MemberParameters,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         Ok(self.running.set_parameters(wanted.settings).await?)
     }
 
-    async fn keep_lags(&self, member: &Member, assignment: &Assignment) -> Result<(), EngineError> {
+    async fn keep_lags(
+        &self,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), EngineError> {
         let mut lags = self.lags.lock().await;
         lags.refresh(&member.host, assignment).await;
         self.running
@@ -151,23 +161,27 @@ impl ClusterServer for ClusterMysql {
             .await
     }
 
-    async fn keep_source(&self, _member: &Member, writer: SocketAddr) -> Result<bool, StepError> {
+    async fn keep_source(
+        &self,
+        _member: &LocalMember,
+        writer: SocketAddr,
+    ) -> Result<bool, ReconcileError> {
         Ok(keep_source(self, writer).await?)
     }
 
-    async fn following(&self) -> Result<Following, EngineError> {
+    async fn following(&self) -> Result<ReaderReplicationStatus, EngineError> {
         following(self).await
     }
 
     async fn is_outgrown(
         &self,
-        _member: &Member,
-        _assignment: &Assignment,
-    ) -> Result<bool, StepError> {
+        _member: &LocalMember,
+        _assignment: &MemberAssignment,
+    ) -> Result<bool, ReconcileError> {
         Ok(false)
     }
 
-    fn resize_cache(&self, bytes: u64) -> Option<Boxed<'static, Result<(), EngineError>>> {
+    fn resize_cache(&self, bytes: u64) -> Option<BoxedFuture<'static, Result<(), EngineError>>> {
         let running = self.running.clone();
         Some(Box::pin(
             async move { running.resize_buffer_pool(bytes).await },
@@ -180,9 +194,9 @@ impl ClusterServer for ClusterMysql {
 
     async fn promote_replica(&self) -> Result<(), EngineError> {
         apply_rest(&self.running, APPLY_TIMEOUT).await?;
-        stand_alone(&self.running).await?;
-        *self.followed.lock().expect("no holder panics") = Followed::default();
-        self.running.lead().await
+        reset_replication(&self.running).await?;
+        *self.followed.lock().expect("no holder panics") = MysqlReplicationState::default();
+        self.running.make_writable().await
     }
 
     async fn demote(&self) -> Result<bool, EngineError> {
@@ -190,9 +204,9 @@ impl ClusterServer for ClusterMysql {
     }
 
     async fn stand_alone(&self) -> Result<(), EngineError> {
-        stand_alone(&self.running).await?;
+        reset_replication(&self.running).await?;
         // Its scheduled events are still those of a follower.
-        self.running.lead().await
+        self.running.make_writable().await
     }
 
     async fn has_logged_unrepeatable(&self) -> Result<bool, EngineError> {
@@ -211,21 +225,21 @@ impl ClusterServer for ClusterMysql {
 
     fn upgrade_tool(
         self: Arc<Self>,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         wanted: &ClusterUpgrade,
         place: &MemberPaths,
-    ) -> Result<Arc<dyn UpgradeTool>, StepError> {
+    ) -> Result<Arc<dyn UpgradeTool>, ReconcileError> {
         let listen = listen_address(&member.host.base, None)?;
         Ok(Arc::new(MysqlUpgradeTool {
-            tool: member.later_mysql(assignment, wanted, listen, place)?,
+            tool: member.upgrade_target_mysql(assignment, wanted, listen, place)?,
             server: self.running.clone(),
         }))
     }
 }
 
 #[async_trait]
-impl ReplaceableServer for ClusterMysql {
+impl ReplaceableReader for MysqlClusterServer {
     async fn applied(&self) -> Result<String, EngineError> {
         self.running.applied_gtids().await
     }
@@ -239,8 +253,8 @@ impl ReplaceableServer for ClusterMysql {
     }
 }
 
-impl Member {
-    async fn make_mysql_files(&self, assignment: &Assignment) -> Result<(), StepError> {
+impl LocalMember {
+    async fn make_mysql_files(&self, assignment: &MemberAssignment) -> Result<(), ReconcileError> {
         let host = self.mysql(assignment)?;
         let paths = self.mysql_paths()?;
         if host.install.flavour == Flavour::Mariadb {
@@ -254,10 +268,10 @@ impl Member {
 
     async fn launch_mysql(
         &self,
-        assignment: &Assignment,
-        host: MysqlHost,
-        launch: Launch,
-    ) -> Result<Arc<ClusterMysql>, StepError> {
+        assignment: &MemberAssignment,
+        host: MysqlEnvironment,
+        launch: EngineStartOptions,
+    ) -> Result<Arc<MysqlClusterServer>, ReconcileError> {
         let folder = launch.slot.folder(self.paths.root());
         let paths = self.mysql_paths()?.inner(&folder, &host.account)?;
         let config = MysqlConfig {
@@ -265,13 +279,13 @@ impl Member {
             server_id: server_id(&launch.slot.name(&self.resource_id)),
             parameters: launch.parameters.settings,
             role: match launch.part {
-                Part::Writes | Part::Replicates(_) => {
-                    self.writing(assignment, launch.part != Part::Writes)?
+                EngineRole::Writes | EngineRole::Replicates(_) => {
+                    self.writer_role(assignment, launch.part != EngineRole::Writes)?
                 }
-                Part::Reads(_) => MysqlRole::Reader,
+                EngineRole::Reads(_) => MysqlRole::Reader,
             },
             reads_only: false,
-            aurora: Some(AuroraFacts {
+            aurora: Some(AuroraDriverInfo {
                 instance: assignment.name().to_owned(),
                 version: aurora_version(assignment.cluster().settings.reported_version())
                     .to_owned(),
@@ -281,7 +295,7 @@ impl Member {
         };
         let server = MysqlServer::new(host, paths, limits(assignment));
         let running = server.launch(config, &admin_password()).await?;
-        Ok(Arc::new(ClusterMysql {
+        Ok(Arc::new(MysqlClusterServer {
             running: Arc::new(running),
             followed: Mutex::default(),
             lags: tokio::sync::Mutex::default(),
@@ -290,18 +304,20 @@ impl Member {
     }
 
     /// Configures a server of the upgrade's target version, on a copy of the data that clients cannot reach.
-    fn later_mysql(
+    fn upgrade_target_mysql(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         wanted: &ClusterUpgrade,
         listen: SocketAddr,
         place: &MemberPaths,
-    ) -> Result<MysqlUpgrade, StepError> {
+    ) -> Result<MysqlUpgrade, ReconcileError> {
         let config = MysqlConfig {
             listen,
             server_id: server_id(&self.resource_id),
-            parameters: assignment.later_parameters(&self.host, wanted)?.settings,
-            role: self.writing(assignment, false)?,
+            parameters: assignment
+                .upgrade_target_parameters(&self.host, wanted)?
+                .settings,
+            role: self.writer_role(assignment, false)?,
             reads_only: false,
             aurora: None,
             token_server: None,
@@ -317,18 +333,22 @@ impl Member {
     }
 
     /// The role configuration for a MySQL or MariaDB server that writes to the Aurora volume.
-    fn writing(&self, assignment: &Assignment, replicates: bool) -> Result<MysqlRole, StepError> {
+    fn writer_role(
+        &self,
+        assignment: &MemberAssignment,
+        replicates: bool,
+    ) -> Result<MysqlRole, ReconcileError> {
         Ok(MysqlRole::Writer {
             // A page that the volume writes atomically cannot be torn, and needs no doublewrite buffer.
-            doublewrite: self.layout(assignment)?.page_bytes != Program::Mariadb.page_bytes(),
+            doublewrite: self.layout(assignment)?.page_bytes != EngineProgram::Mariadb.page_bytes(),
             // The server's file writes become durable in the order in which they were made, because the volume has a single log.
             in_order: true,
             replicates,
-            pair: Pair::Apart,
+            pair: SemiSyncRole::Apart,
         })
     }
 
-    fn mysql(&self, assignment: &Assignment) -> Result<MysqlHost, StepError> {
+    fn mysql(&self, assignment: &MemberAssignment) -> Result<MysqlEnvironment, ReconcileError> {
         let version = &assignment.cluster().settings.engine_version;
         self.host.base.mysql(version)
     }
@@ -338,33 +358,36 @@ impl Member {
     }
 }
 
-async fn make_accounts(assignment: &Assignment, server: &ClusterMysql) -> Result<(), StepError> {
+async fn make_accounts(
+    assignment: &MemberAssignment,
+    server: &MysqlClusterServer,
+) -> Result<(), ReconcileError> {
     let settings = &assignment.cluster().settings;
-    let want = Bootstrap {
+    let want = BootstrapSettings {
         master_user: settings.master_username.clone(),
         master_hash: PasswordHash::parse(settings.master_verifier.expose())?,
-        follower_subject: EngineIssuer::client_subject(REPLICATION_USER),
+        follower_subject: EngineCertificateIssuer::client_subject(REPLICATION_USER),
         database: settings.database_name.clone(),
     };
     Ok(bootstrap(&server.running, &want).await?)
 }
 
-async fn keep_source(server: &ClusterMysql, writer: SocketAddr) -> Result<bool, EngineError> {
+async fn keep_source(server: &MysqlClusterServer, writer: SocketAddr) -> Result<bool, EngineError> {
     let followed = || server.followed.lock().expect("no holder panics");
     if followed().source == Some(writer) {
         return Ok(false);
     }
-    follow(&server.running, &Source::new(writer)).await?;
+    follow(&server.running, &SourceSettings::new(writer)).await?;
     followed().source = Some(writer);
     Ok(true)
 }
 
-async fn following(server: &ClusterMysql) -> Result<Following, EngineError> {
+async fn following(server: &MysqlClusterServer) -> Result<ReaderReplicationStatus, EngineError> {
     let state = keep_applying(&server.running).await?;
     let now = Instant::now();
     let mut followed = server.followed.lock().expect("no holder panics");
     let Some(state) = state else {
-        return Ok(Following {
+        return Ok(ReaderReplicationStatus {
             streams: false,
             paused: false,
             lag_ms: None,
@@ -377,7 +400,7 @@ async fn following(server: &ClusterMysql) -> Result<Following, EngineError> {
     let behind_for = followed
         .caught_up
         .map(|at| now.saturating_duration_since(at));
-    Ok(Following {
+    Ok(ReaderReplicationStatus {
         streams: state.streaming,
         paused: false,
         lag_ms: lag_ms(&state, behind_for),
@@ -386,7 +409,7 @@ async fn following(server: &ClusterMysql) -> Result<Following, EngineError> {
 }
 
 /// An upper bound on the replica lag. The server reports whole seconds, so the time since it was last caught up caps the value.
-fn lag_ms(state: &FollowState, behind_for: Option<Duration>) -> Option<u64> {
+fn lag_ms(state: &FollowerStatus, behind_for: Option<Duration>) -> Option<u64> {
     if state.streaming && state.caught_up {
         return Some(0);
     }
@@ -404,7 +427,7 @@ mod tests {
 
     #[test]
     fn a_lag_is_what_is_surely_not_exceeded() {
-        let state = |caught_up, seconds| FollowState {
+        let state = |caught_up, seconds| FollowerStatus {
             is_stopped: false,
             streaming: true,
             caught_up,

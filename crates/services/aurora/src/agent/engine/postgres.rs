@@ -8,23 +8,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use quorate_base::Boxed;
+use quorate_base::BoxedFuture;
 use quorate_engines::{EngineError, MemberPaths, UpgradeTool};
 use quorate_postgres::{
-    Bootstrap, PostgresConfig, PostgresHost, PostgresServer, PostgresTools, PostgresUpgrade,
-    PostgresUpgradeTool, RunningPostgres, Upstream, bootstrap, keep_up, log_since_checkpoint,
-    raise_to, renew_roles, slots,
+    BootstrapSettings, PostgresConfig, PostgresEnvironment, PostgresServer, PostgresTools,
+    PostgresUpgrade, PostgresUpgradeTool, RunningPostgres, UpstreamSettings, bootstrap,
+    log_since_checkpoint, raise_to, renew_roles, run_migrations, slots,
 };
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
-use quorate_rds_agent::{StepError, application_name, listen_address};
+use quorate_rds_agent::{ReconcileError, application_name, listen_address};
 use quorate_volume::FORMAT_2;
 
-use super::functions::AURORA_FUNCTIONS;
-use super::{ClusterEngine, ClusterServer, Following, Launch, Part, Server, SharingServer, limits};
-use crate::agent::assignment::Assignment;
-use crate::agent::member::Member;
-use crate::decide::checkpoint::Backlog;
+use super::sql_functions::AURORA_FUNCTIONS;
+use super::{
+    ClusterEngine, ClusterServer, EngineRole, EngineStartOptions, PhysicalReplicationServer,
+    ReaderReplicationStatus, ServerHandle, limits,
+};
+use crate::agent::assignment::MemberAssignment;
+use crate::agent::member_state::LocalMember;
+use crate::decide::checkpoint::WalReplayBacklog;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a server may take to read its configuration again.
@@ -61,15 +64,19 @@ const DEFAULTS: [(&str, &str); 10] = [
     ("wal_keep_size", "1024"),
 ];
 
-pub(super) struct Postgres;
+pub(super) struct PostgresEngine;
 
 #[async_trait]
-impl ClusterEngine for Postgres {
+impl ClusterEngine for PostgresEngine {
     fn shares_files(&self) -> bool {
         true
     }
 
-    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+    async fn make_files(
+        &self,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         let mut tools = member.postgres_tools(assignment)?;
         // Use small WAL segments only from volume format 2 on: a node of an earlier release could not upgrade such a database's
         // major version.
@@ -81,18 +88,18 @@ impl ClusterEngine for Postgres {
 
     async fn prepare_snapshot(
         &self,
-        _member: &Member,
-        _assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        _member: &LocalMember,
+        _assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         Ok(())
     }
 
     async fn launch(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        launch: Launch,
-    ) -> Result<(Server, String), StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        launch: EngineStartOptions,
+    ) -> Result<(ServerHandle, String), ReconcileError> {
         let host = member
             .host
             .base
@@ -101,7 +108,7 @@ impl ClusterEngine for Postgres {
         let version = host.install.version().to_string();
         let server = member.launch_postgres(assignment, host, launch).await?;
         Ok((
-            Server {
+            ServerHandle {
                 sql: server.clone(),
                 sharing: Some(server.clone()),
                 replaceable: None,
@@ -116,13 +123,17 @@ impl ClusterEngine for Postgres {
 impl ClusterServer for RunningPostgres {
     async fn make_accounts(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<(), StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         member.make_postgres_roles(assignment, self).await
     }
 
-    async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+    async fn renew_roles(
+        &self,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError> {
         let version = member.postgres(assignment)?.install.version();
         Ok(renew_roles(
             self,
@@ -134,15 +145,15 @@ impl ClusterServer for RunningPostgres {
 
     async fn keep_up(&self, _master_user: &str) -> Result<(), EngineError> {
         self.remove_later_timelines().await?;
-        keep_up(self, AURORA_FUNCTIONS).await
+        run_migrations(self, AURORA_FUNCTIONS).await
     }
 
     async fn give_parameters(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         wanted: MemberParameters,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         member
             .give_postgres_parameters(assignment, self, wanted)
             .await
@@ -150,8 +161,8 @@ impl ClusterServer for RunningPostgres {
 
     async fn keep_lags(
         &self,
-        _member: &Member,
-        _assignment: &Assignment,
+        _member: &LocalMember,
+        _assignment: &MemberAssignment,
     ) -> Result<(), EngineError> {
         Ok(())
     }
@@ -160,23 +171,27 @@ impl ClusterServer for RunningPostgres {
         Ok(())
     }
 
-    async fn keep_source(&self, member: &Member, writer: SocketAddr) -> Result<bool, StepError> {
+    async fn keep_source(
+        &self,
+        member: &LocalMember,
+        writer: SocketAddr,
+    ) -> Result<bool, ReconcileError> {
         member.keep_postgres_upstream(self, writer).await
     }
 
-    async fn following(&self) -> Result<Following, EngineError> {
+    async fn following(&self) -> Result<ReaderReplicationStatus, EngineError> {
         following(self).await
     }
 
     async fn is_outgrown(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<bool, StepError> {
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<bool, ReconcileError> {
         member.is_postgres_outgrown(assignment, self).await
     }
 
-    fn resize_cache(&self, _bytes: u64) -> Option<Boxed<'static, Result<(), EngineError>>> {
+    fn resize_cache(&self, _bytes: u64) -> Option<BoxedFuture<'static, Result<(), EngineError>>> {
         None
     }
 
@@ -211,28 +226,28 @@ impl ClusterServer for RunningPostgres {
 
     fn upgrade_tool(
         self: Arc<Self>,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         wanted: &ClusterUpgrade,
         place: &MemberPaths,
-    ) -> Result<Arc<dyn UpgradeTool>, StepError> {
+    ) -> Result<Arc<dyn UpgradeTool>, ReconcileError> {
         let old = member.postgres(assignment)?;
         let new = member.host.base.postgres(&wanted.major.to)?;
         let listen = listen_address(&member.host.base, None)?;
         Ok(Arc::new(PostgresUpgradeTool {
             tool: PostgresUpgrade::new(old, new, member.paths.clone(), place.clone())
                 .with_built_in(AURORA_FUNCTIONS),
-            later: member.later_postgres(assignment, wanted, listen, place)?,
+            later: member.upgrade_target_postgres(assignment, wanted, listen, place)?,
             server: self,
         }))
     }
 }
 
 #[async_trait]
-impl SharingServer for RunningPostgres {
-    async fn backlog(&self) -> Result<Backlog, EngineError> {
+impl PhysicalReplicationServer for RunningPostgres {
+    async fn backlog(&self) -> Result<WalReplayBacklog, EngineError> {
         let admin = self.admin().await?;
-        Ok(Backlog {
+        Ok(WalReplayBacklog {
             bytes: log_since_checkpoint(&admin).await?,
             has_slots: !slots(&admin).await?.is_empty(),
         })
@@ -242,7 +257,7 @@ impl SharingServer for RunningPostgres {
         self.checkpoint().await
     }
 
-    async fn catch_up(&self, writer: &Upstream) -> Result<(), EngineError> {
+    async fn catch_up(&self, writer: &UpstreamSettings) -> Result<(), EngineError> {
         self.catch_up(writer, CATCH_UP_TIMEOUT).await
     }
 
@@ -261,7 +276,10 @@ impl SharingServer for RunningPostgres {
 
 /// Keeps queries' temporary files on the local disk, by a symlink out of the volume. Skipped for older volume formats: a node of an
 /// earlier release would not create the link's target.
-fn keep_temporary_files_local(member: &Member, assignment: &Assignment) -> Result<(), StepError> {
+fn keep_temporary_files_local(
+    member: &LocalMember,
+    assignment: &MemberAssignment,
+) -> Result<(), ReconcileError> {
     member
         .host
         .base
@@ -278,38 +296,40 @@ fn keep_temporary_files_local(member: &Member, assignment: &Assignment) -> Resul
     Ok(std::os::unix::fs::symlink("../../temporary", link).map_err(failed())?)
 }
 
-impl Member {
+impl LocalMember {
     async fn launch_postgres(
         &self,
-        assignment: &Assignment,
-        host: PostgresHost,
-        launch: Launch,
-    ) -> Result<Arc<RunningPostgres>, StepError> {
+        assignment: &MemberAssignment,
+        host: PostgresEnvironment,
+        launch: EngineStartOptions,
+    ) -> Result<Arc<RunningPostgres>, ReconcileError> {
         keep_temporary_files_local(self, assignment)?;
         let mut wanted = launch.parameters;
         let control = self.postgres_tools(assignment)?.controldata().await?;
         let floors = match launch.part {
-            Part::Writes => control.floors_of_primary(&self.paths),
+            EngineRole::Writes => control.floors_of_primary(&self.paths),
             _ => control.floors,
         };
         raise_to(&mut wanted.settings, &floors);
         let upstream = match launch.part {
-            Part::Writes => None,
-            Part::Replicates(writer) | Part::Reads(writer) => writer.map(|at| self.upstream(at)),
+            EngineRole::Writes => None,
+            EngineRole::Replicates(writer) | EngineRole::Reads(writer) => {
+                writer.map(|at| self.upstream(at))
+            }
         };
         let mut config = self.configuration(assignment, wanted, launch.listen, upstream);
-        config.waits_for_upstream = launch.part != Part::Writes;
+        config.waits_for_upstream = launch.part != EngineRole::Writes;
         let server = PostgresServer::new(host, self.paths.clone(), limits(assignment));
         Ok(Arc::new(server.launch(config, None).await?))
     }
 
     async fn make_postgres_roles(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningPostgres,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let settings = &assignment.cluster().settings;
-        let want = Bootstrap {
+        let want = BootstrapSettings {
             version: self.postgres(assignment)?.install.version(),
             master_user: settings.master_username.clone(),
             master_verifier: settings.master_verifier.expose().to_owned(),
@@ -323,24 +343,24 @@ impl Member {
 
     async fn give_postgres_parameters(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningPostgres,
         mut wanted: MemberParameters,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let current = server.config().await;
         if current.upstream.is_some() {
             let floors = self.postgres_tools(assignment)?.controldata().await?.floors;
             raise_to(&mut wanted.settings, &server.floors_met(&floors).await?);
         }
         let config = self.configuration(assignment, wanted, current.listen, current.upstream);
-        Ok(server.reload_and_see(config, RELOAD_TIMEOUT).await?)
+        Ok(server.reload_and_wait(config, RELOAD_TIMEOUT).await?)
     }
 
     async fn keep_postgres_upstream(
         &self,
         server: &RunningPostgres,
         writer: SocketAddr,
-    ) -> Result<bool, StepError> {
+    ) -> Result<bool, ReconcileError> {
         let wanted = self.upstream(writer);
         let mut config = server.config().await;
         if config.upstream.as_ref() == Some(&wanted) {
@@ -354,22 +374,22 @@ impl Member {
     /// Whether one of the writer's limits, such as `max_connections`, exceeds this reader's.
     async fn is_postgres_outgrown(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         server: &RunningPostgres,
-    ) -> Result<bool, StepError> {
+    ) -> Result<bool, ReconcileError> {
         let floors = self.postgres_tools(assignment)?.controldata().await?.floors;
         Ok(server.falls_short(&floors).await?)
     }
 
     /// The configuration of a major upgrade's target PostgreSQL server, while clients cannot reach it.
-    fn later_postgres(
+    fn upgrade_target_postgres(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         wanted: &ClusterUpgrade,
         listen: SocketAddr,
         place: &MemberPaths,
-    ) -> Result<PostgresConfig, StepError> {
-        let mut parameters = assignment.later_parameters(&self.host, wanted)?;
+    ) -> Result<PostgresConfig, ReconcileError> {
+        let mut parameters = assignment.upgrade_target_parameters(&self.host, wanted)?;
         // Use the default buffer size, because the old version's server still holds the memory. Users' jobs wait until the new
         // server serves.
         parameters.settings.remove("shared_buffers");
@@ -384,10 +404,10 @@ impl Member {
 
     fn configuration(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         wanted: MemberParameters,
         listen: SocketAddr,
-        upstream: Option<Upstream>,
+        upstream: Option<UpstreamSettings>,
     ) -> PostgresConfig {
         let mut parameters = wanted.settings;
         for (name, value) in DEFAULTS {
@@ -395,7 +415,7 @@ impl Member {
                 .entry(name.to_owned())
                 .or_insert_with(|| value.to_owned());
         }
-        // These settings feed the Aurora SQL functions that drivers call (`functions.rs`).
+        // These settings feed the Aurora SQL functions that drivers call (`sql_functions.rs`).
         let events = [
             ("aurora.instance", assignment.name().to_owned()),
             ("aurora.members", assignment.reported_members()),
@@ -426,8 +446,8 @@ impl Member {
     }
 
     /// The connection settings for replicating from the writer.
-    pub(in crate::agent) fn upstream(&self, writer: SocketAddr) -> Upstream {
-        Upstream {
+    pub(in crate::agent) fn upstream(&self, writer: SocketAddr) -> UpstreamSettings {
+        UpstreamSettings {
             host: writer.ip().to_string(),
             port: writer.port(),
             server_name: None,
@@ -442,13 +462,19 @@ impl Member {
         }
     }
 
-    fn postgres(&self, assignment: &Assignment) -> Result<PostgresHost, StepError> {
+    fn postgres(
+        &self,
+        assignment: &MemberAssignment,
+    ) -> Result<PostgresEnvironment, ReconcileError> {
         self.host
             .base
             .postgres(&assignment.cluster().settings.engine_version)
     }
 
-    fn postgres_tools(&self, assignment: &Assignment) -> Result<PostgresTools, StepError> {
+    fn postgres_tools(
+        &self,
+        assignment: &MemberAssignment,
+    ) -> Result<PostgresTools, ReconcileError> {
         Ok(PostgresTools::new(
             self.postgres(assignment)?,
             self.paths.clone(),
@@ -456,9 +482,9 @@ impl Member {
     }
 }
 
-async fn following(server: &RunningPostgres) -> Result<Following, EngineError> {
+async fn following(server: &RunningPostgres) -> Result<ReaderReplicationStatus, EngineError> {
     let lag = server.follower_lag().await?;
-    Ok(Following {
+    Ok(ReaderReplicationStatus {
         streams: lag.is_some_and(|lag| lag.streaming),
         paused: lag.is_some_and(|lag| lag.paused),
         lag_ms: lag.and_then(|lag| lag.ms),

@@ -5,56 +5,56 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use quorate_base::Boxed;
+use quorate_base::BoxedFuture;
 use quorate_engines::{
-    EngineError, EngineProcess, Limits, MemberPaths, SqlServer, StopMode, UpgradeTool,
+    CgroupLimits, EngineError, EngineProcess, MemberPaths, SqlServer, StopMode, UpgradeTool,
 };
-use quorate_postgres::Upstream;
+use quorate_postgres::UpstreamSettings;
 use quorate_rds::clusters::model::ClusterUpgrade;
 use quorate_rds::clusters::parameters::MemberParameters;
-use quorate_rds::offerings::Program;
-use quorate_rds_agent::{StepError, TakenVersion};
+use quorate_rds::offerings::EngineProgram;
+use quorate_rds_agent::{ReconcileError, RunningVersion};
 
-use super::mysql::Mysql;
-use super::postgres::Postgres;
-use crate::agent::assignment::Assignment;
-use crate::agent::checkpoints::Checkpoints;
-use crate::agent::member::Member;
-use crate::agent::slot::Slot;
-use crate::decide::checkpoint::Backlog;
+use super::mysql::MysqlEngine;
+use super::postgres::PostgresEngine;
+use crate::agent::assignment::MemberAssignment;
+use crate::agent::checkpoints::CheckpointTask;
+use crate::agent::member_state::LocalMember;
+use crate::agent::mount_slot::MountSlot;
+use crate::decide::checkpoint::WalReplayBacklog;
 
 /// The running engine of a member.
-pub(in crate::agent) struct Engine {
-    pub(in crate::agent) server: Server,
+pub(in crate::agent) struct RunningEngine {
+    pub(in crate::agent) server: ServerHandle,
     /// The role (writer, reader or replica cluster's writer) in which the engine was started.
-    pub(in crate::agent) part: Part,
+    pub(in crate::agent) part: EngineRole,
     /// Whether the writer's engine was made read-only while running, and must restart before it replicates from a new primary.
     pub(in crate::agent) is_demoted: bool,
     /// The digest of the parameter values that were last applied to the engine.
     pub(in crate::agent) digest: String,
     /// The list of cluster members that the engine was last given.
     pub(in crate::agent) members: String,
-    pub(in crate::agent) version: TakenVersion,
+    pub(in crate::agent) version: RunningVersion,
     /// The task that has a writer write checkpoints.
-    pub(in crate::agent) checkpoints: Checkpoints,
+    pub(in crate::agent) checkpoints: CheckpointTask,
 }
 
 /// A server process.
 #[derive(Clone)]
-pub(in crate::agent) struct Server {
+pub(in crate::agent) struct ServerHandle {
     /// The server's interface that is common to all SQL databases.
     pub(in crate::agent) sql: Arc<dyn SqlServer>,
     /// The server's interface as a member of an Aurora cluster.
     pub(in crate::agent) cluster: Arc<dyn ClusterServer>,
     /// The operations of an engine whose readers share the writer's files.
-    pub(in crate::agent) sharing: Option<Arc<dyn SharingServer>>,
+    pub(in crate::agent) sharing: Option<Arc<dyn PhysicalReplicationServer>>,
     /// The operations of an engine whose readers do not share the writer's files.
-    pub(in crate::agent) replaceable: Option<Arc<dyn ReplaceableServer>>,
+    pub(in crate::agent) replaceable: Option<Arc<dyn ReplaceableReader>>,
 }
 
 /// A running reader that cannot switch to a newer snapshot (view) of the volume in place. A second server must replace it.
 #[async_trait]
-pub(in crate::agent) trait ReplaceableServer: Send + Sync {
+pub(in crate::agent) trait ReplaceableReader: Send + Sync {
     /// How far the reader has applied the writer's log.
     async fn applied(&self) -> Result<String, EngineError>;
     /// Whether the reader reaches the position `applied` before the timeout.
@@ -65,15 +65,15 @@ pub(in crate::agent) trait ReplaceableServer: Send + Sync {
 
 /// A running server of an engine whose readers use physical replication.
 #[async_trait]
-pub(in crate::agent) trait SharingServer: Send + Sync {
+pub(in crate::agent) trait PhysicalReplicationServer: Send + Sync {
     /// The WAL that a crash recovery of this writer would replay.
-    async fn backlog(&self) -> Result<Backlog, EngineError>;
+    async fn backlog(&self) -> Result<WalReplayBacklog, EngineError>;
 
     /// Has a writer write a checkpoint.
     async fn checkpoint(&self) -> Result<(), EngineError>;
 
     /// Waits until a reader has replayed all that the writer has logged by now.
-    async fn catch_up(&self, writer: &Upstream) -> Result<(), EngineError>;
+    async fn catch_up(&self, writer: &UpstreamSettings) -> Result<(), EngineError>;
 
     /// Stops this reader's replication from the writer, and terminates its user sessions.
     async fn stop_following(&self) -> Result<(), EngineError>;
@@ -88,26 +88,30 @@ pub(in crate::agent) trait SharingServer: Send + Sync {
 /// The engine-specific operations on an Aurora member that need no running server.
 #[async_trait]
 pub(in crate::agent) trait ClusterEngine: Sync {
-    /// Whether this engine's readers share the writer's files by physical replication, so that its servers are [`SharingServer`]s.
+    /// Whether this engine's readers share the writer's files by physical replication, so that its servers are [`PhysicalReplicationServer`]s.
     fn shares_files(&self) -> bool;
 
     /// Initializes an empty database on the mounted volume.
-    async fn make_files(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
+    async fn make_files(
+        &self,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError>;
 
     /// Turns the raw files of a snapshot, stored without the backup's prepare step, into a usable database.
     async fn prepare_snapshot(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<(), StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError>;
 
     /// Starts a server on the mounted volume; it may still be recovering. Returns it with the version of its binary.
     async fn launch(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-        launch: Launch,
-    ) -> Result<(Server, String), StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+        launch: EngineStartOptions,
+    ) -> Result<(ServerHandle, String), ReconcileError>;
 }
 
 /// A running server of a cluster's member.
@@ -116,12 +120,16 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Makes a new cluster's accounts and its first database. Can be run again.
     async fn make_accounts(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<(), StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError>;
 
     /// Updates the SQL roles after a major version upgrade.
-    async fn renew_roles(&self, member: &Member, assignment: &Assignment) -> Result<(), StepError>;
+    async fn renew_roles(
+        &self,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), ReconcileError>;
 
     /// Updates the SQL accounts and functions that an earlier release of Quorate created in the database.
     async fn keep_up(&self, master_user: &str) -> Result<(), EngineError>;
@@ -129,33 +137,41 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// Applies changed parameters to the server.
     async fn give_parameters(
         &self,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         wanted: MemberParameters,
-    ) -> Result<(), StepError>;
+    ) -> Result<(), ReconcileError>;
 
     /// Tells the server the replica lag of the cluster's readers, unless the engine tracks that itself.
-    async fn keep_lags(&self, member: &Member, assignment: &Assignment) -> Result<(), EngineError>;
+    async fn keep_lags(
+        &self,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<(), EngineError>;
 
     /// Has a reader end the sessions that hold up its replay, unless it does so by itself.
     async fn end_blockers(&self, lags: bool) -> Result<(), EngineError>;
 
     /// Makes this server replicate from the writer at this address. Returns true if that changed its replication source.
-    async fn keep_source(&self, member: &Member, writer: SocketAddr) -> Result<bool, StepError>;
+    async fn keep_source(
+        &self,
+        member: &LocalMember,
+        writer: SocketAddr,
+    ) -> Result<bool, ReconcileError>;
 
     /// The server's replication status.
-    async fn following(&self) -> Result<Following, EngineError>;
+    async fn following(&self) -> Result<ReaderReplicationStatus, EngineError>;
 
     /// Whether this server cannot replay the writer's log because a limit such as `max_connections` is higher on the writer.
     /// Restarting the server raises its limit to match.
     async fn is_outgrown(
         &self,
-        member: &Member,
-        assignment: &Assignment,
-    ) -> Result<bool, StepError>;
+        member: &LocalMember,
+        assignment: &MemberAssignment,
+    ) -> Result<bool, ReconcileError>;
 
     /// A future that resizes the server's buffer cache; none if the engine cannot do that while it runs.
-    fn resize_cache(&self, bytes: u64) -> Option<Boxed<'static, Result<(), EngineError>>>;
+    fn resize_cache(&self, bytes: u64) -> Option<BoxedFuture<'static, Result<(), EngineError>>>;
 
     /// Whether a user is connected.
     async fn has_clients(&self) -> Result<bool, EngineError>;
@@ -181,16 +197,16 @@ pub(in crate::agent) trait ClusterServer: Send + Sync {
     /// The tool that upgrades this server's data to another major version, in a copy in the folder `place`.
     fn upgrade_tool(
         self: Arc<Self>,
-        member: &Member,
-        assignment: &Assignment,
+        member: &LocalMember,
+        assignment: &MemberAssignment,
         wanted: &ClusterUpgrade,
         place: &MemberPaths,
-    ) -> Result<Arc<dyn UpgradeTool>, StepError>;
+    ) -> Result<Arc<dyn UpgradeTool>, ReconcileError>;
 }
 
 /// An engine's shutdown mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::agent) enum Stop {
+pub(in crate::agent) enum EngineShutdownMode {
     /// A clean shutdown: closes connections and flushes data.
     InOrder,
     /// An immediate shutdown, like a crash.
@@ -198,16 +214,16 @@ pub(in crate::agent) enum Stop {
 }
 
 /// The arguments for starting an engine.
-pub(in crate::agent) struct Launch {
+pub(in crate::agent) struct EngineStartOptions {
     pub(super) listen: SocketAddr,
     pub(super) parameters: MemberParameters,
-    pub(super) part: Part,
-    pub(super) slot: Slot,
+    pub(super) part: EngineRole,
+    pub(super) slot: MountSlot,
 }
 
 /// The role of an engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::agent) enum Part {
+pub(in crate::agent) enum EngineRole {
     /// The engine is the writer, and accepts writes.
     Writes,
     /// The engine is the writer of a replica cluster, and rejects clients' writes. It replicates into its own volume from the
@@ -218,7 +234,7 @@ pub(in crate::agent) enum Part {
 }
 
 /// A reader's replication status.
-pub(in crate::agent) struct Following {
+pub(in crate::agent) struct ReaderReplicationStatus {
     /// Whether the reader is streaming the writer's log.
     pub(in crate::agent) streams: bool,
     /// Whether replay is paused.
@@ -229,16 +245,16 @@ pub(in crate::agent) struct Following {
     pub(in crate::agent) trouble: Option<String>,
 }
 
-impl Server {
+impl ServerHandle {
     pub(in crate::agent) fn process(&self) -> &EngineProcess {
         self.sql.process()
     }
 
     /// Stops the engine. Returns false if it has not exited after `within`.
-    pub(in crate::agent) async fn stop(&self, how: Stop, within: Duration) -> bool {
+    pub(in crate::agent) async fn stop(&self, how: EngineShutdownMode, within: Duration) -> bool {
         let mode = match how {
-            Stop::InOrder => StopMode::Fast,
-            Stop::AtOnce => StopMode::Immediate,
+            EngineShutdownMode::InOrder => StopMode::Fast,
+            EngineShutdownMode::AtOnce => StopMode::Immediate,
         };
         matches!(
             tokio::time::timeout(within, self.sql.stop(mode, within)).await,
@@ -247,28 +263,28 @@ impl Server {
     }
 }
 
-impl Assignment {
+impl MemberAssignment {
     /// The cluster's engine.
     pub(in crate::agent) fn engine(&self) -> &'static dyn ClusterEngine {
-        match Program::of_version(&self.cluster().settings.engine_version) {
-            Program::Postgres => &Postgres,
-            Program::Mariadb | Program::Mysql => &Mysql,
+        match EngineProgram::of_version(&self.cluster().settings.engine_version) {
+            EngineProgram::Postgres => &PostgresEngine,
+            EngineProgram::Mariadb | EngineProgram::Mysql => &MysqlEngine,
         }
     }
 }
 
-impl Member {
+impl LocalMember {
     /// Starts a server on the mounted volume. It may still be recovering when this returns.
     pub(in crate::agent) async fn launch(
         &self,
-        assignment: &Assignment,
+        assignment: &MemberAssignment,
         listen: SocketAddr,
-        part: Part,
-        slot: Slot,
-    ) -> Result<Engine, StepError> {
+        part: EngineRole,
+        slot: MountSlot,
+    ) -> Result<RunningEngine, ReconcileError> {
         let digest = assignment.parameters()?.digest;
         let parameters = assignment.parameters_without(&self.withheld.names(&digest))?;
-        let launch = Launch {
+        let launch = EngineStartOptions {
             listen,
             parameters,
             part,
@@ -276,26 +292,26 @@ impl Member {
         };
         let recorded = &assignment.cluster().settings.engine_version;
         let (server, runs) = assignment.engine().launch(self, assignment, launch).await?;
-        Ok(Engine {
+        Ok(RunningEngine {
             server,
             part,
             digest,
             members: assignment.reported_members(),
             is_demoted: false,
-            checkpoints: Checkpoints::default(),
-            version: TakenVersion::new(recorded, &runs),
+            checkpoints: CheckpointTask::default(),
+            version: RunningVersion::new(recorded, &runs),
         })
     }
 }
 
-pub(super) fn limits(assignment: &Assignment) -> Limits {
+pub(super) fn limits(assignment: &MemberAssignment) -> CgroupLimits {
     let class = assignment.cluster().class_of(assignment.member());
     // Only a provisioned member gets a hard memory limit. A serverless member's capacity throttles its memory, and never kills it.
     let is_provisioned = assignment
         .cluster()
         .scaling_of(assignment.member())
         .is_none();
-    Limits {
+    CgroupLimits {
         cpu: class.as_ref().map(|class| f64::from(class.vcpus)),
         memory_bytes: class
             .filter(|_| is_provisioned)

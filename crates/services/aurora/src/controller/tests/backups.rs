@@ -1,28 +1,28 @@
 //! Tests of automated backups: one node archives the log, base snapshots are taken, and expired ones are removed.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 use quorate_rds::clusters::model::{
-    Attempt, Capacity, ClusterBackup, ClusterSnapshot, LogChain, LogRun, Pause, RunOf,
-    SERVERLESS_CLASS, Scaling, SnapshotImage,
+    AttemptOwner, AutoPauseState, ClusterBackup, ClusterSnapshot, LogChain, LogRun,
+    SERVERLESS_CLASS, ServerlessCapacity, ServerlessScaling, SnapshotImage, VolumeCopyAttempt,
 };
-use quorate_rds::clusters::records;
+use quorate_rds::clusters::transitions;
 use quorate_rds::model::SnapshotStatus;
-use quorate_rds::model::{Desired, MemberState};
+use quorate_rds::model::{DesiredState, MemberState};
 use quorate_volume::protocol::Lsn;
 
-use super::region::Region;
-use crate::decide::trial::{TrialOutcome, apply_outcome};
+use super::region::TestRegion;
+use crate::decide::trial_restore::{TrialRestoreOutcome, apply_outcome};
 
 const ID: &str = "cluster-TEST";
 const DAY_MS: u64 = 86_400_000;
 
-impl Region {
-    async fn backup(&self) -> Stored<ClusterBackup> {
+impl TestRegion {
+    async fn backup(&self) -> StoredRecord<ClusterBackup> {
         self.catalog.read(ID).await.unwrap().unwrap()
     }
 
-    fn bases(&self) -> Vec<Stored<ClusterSnapshot>> {
+    fn bases(&self) -> Vec<StoredRecord<ClusterSnapshot>> {
         self.catalog.view().list().unwrap()
     }
 
@@ -34,13 +34,13 @@ impl Region {
         self.catalog.update(ID, change).await.unwrap();
     }
 
-    async fn archiver(&self) -> Attempt {
+    async fn archiver(&self) -> VolumeCopyAttempt {
         self.backup().await.record.archiver.unwrap()
     }
 
     /// A region whose cluster is backed up, and whose archiver has begun to archive its log.
-    async fn backed_up() -> Region {
-        let mut region = Region::running(1).await;
+    async fn backed_up() -> TestRegion {
+        let mut region = TestRegion::running(1).await;
         region.backs_up = true;
         region.decide().await;
         region
@@ -50,8 +50,8 @@ impl Region {
     }
 
     /// A test region with a running trial restore of the first base snapshot, which is three days old.
-    async fn on_trial() -> Region {
-        let mut region = Region::backed_up().await;
+    async fn on_trial() -> TestRegion {
+        let mut region = TestRegion::backed_up().await;
         region.decide().await;
         region.take(&region.bases()[0].id, 50, 3).await;
         let due = |backup: &mut ClusterBackup| backup.trials.began = Some(ago(2));
@@ -104,7 +104,7 @@ fn chain(days_ago: u64) -> LogChain {
 
 #[tokio::test]
 async fn a_node_beside_the_writers_archives_and_another_one_when_it_is_lost() {
-    let mut region = Region::backed_up().await;
+    let mut region = TestRegion::backed_up().await;
     let first = region.archiver().await;
     let writer = region.cluster().await.record.members["m1"].node.clone();
     assert_eq!((first.number, first.run), (1, None));
@@ -112,7 +112,7 @@ async fn a_node_beside_the_writers_archives_and_another_one_when_it_is_lost() {
     region
         .change_backup(|backup| {
             let attempt = backup.archiver.clone().unwrap();
-            backup.archiver = Some(attempt.taken_on(7, UnixMillis::now()));
+            backup.archiver = Some(attempt.claimed_by(7, UnixMillis::now()));
         })
         .await;
     region.lose(&first.node.as_str()["us-east-1".len()..], 1);
@@ -120,14 +120,17 @@ async fn a_node_beside_the_writers_archives_and_another_one_when_it_is_lost() {
     let second = region.archiver().await;
     assert_eq!((second.number, second.is_open()), (2, true));
     assert_ne!(second.node, first.node);
-    let late = RunOf { number: 1, run: 7 };
+    let late = AttemptOwner { number: 1, run: 7 };
     let backup = region.backup().await.record;
-    assert_eq!(records::log_idle(&backup, late, UnixMillis::now()), None);
+    assert_eq!(
+        transitions::log_idle(&backup, late, UnixMillis::now()),
+        None
+    );
 }
 
 #[tokio::test]
 async fn a_base_is_taken_once_log_is_archived_and_the_cluster_stays_available() {
-    let region = Region::backed_up().await;
+    let region = TestRegion::backed_up().await;
     region.decide().await;
     let bases = region.bases();
     let [base] = bases.as_slice() else {
@@ -147,7 +150,7 @@ async fn a_base_is_taken_once_log_is_archived_and_the_cluster_stays_available() 
 
 #[tokio::test]
 async fn old_bases_and_their_log_go_by_the_clusters_retention() {
-    let region = Region::backed_up().await;
+    let region = TestRegion::backed_up().await;
     region.decide().await;
     let first = region.bases().remove(0);
     region
@@ -190,11 +193,11 @@ async fn old_bases_and_their_log_go_by_the_clusters_retention() {
 
 #[tokio::test]
 async fn automated_backups_go_when_their_cluster_is_gone() {
-    let region = Region::backed_up().await;
+    let region = TestRegion::backed_up().await;
     region.decide().await;
     region
         .change(|cluster| {
-            cluster.desired = Desired::Deleted;
+            cluster.desired = DesiredState::Deleted;
             cluster.members.clear();
         })
         .await;
@@ -211,13 +214,13 @@ async fn automated_backups_go_when_their_cluster_is_gone() {
     region.catalog.commit(txn).await.unwrap();
     region.change_backup(|backup| backup.going.clear()).await;
     region.decide_removals().await;
-    let left: Vec<Stored<ClusterBackup>> = region.catalog.view().list().unwrap();
+    let left: Vec<StoredRecord<ClusterBackup>> = region.catalog.view().list().unwrap();
     assert!(left.is_empty());
 }
 
 #[tokio::test]
 async fn nothing_is_archived_where_it_is_switched_off() {
-    let mut region = Region::backed_up().await;
+    let mut region = TestRegion::backed_up().await;
     region.backs_up = false;
     region.decide().await;
     assert!(!region.archiver().await.is_open());
@@ -226,11 +229,11 @@ async fn nothing_is_archived_where_it_is_switched_off() {
 
 #[tokio::test]
 async fn retention_waits_for_a_trial_until_its_node_is_lost() {
-    let mut region = Region::on_trial().await;
+    let mut region = TestRegion::on_trial().await;
     let trial = region.backup().await.record.trials.running.unwrap();
     let newer = region.bases().into_iter().find(|b| b.id != trial.base);
     region.take(&newer.unwrap().id, 120, 2).await;
-    let status = |region: &Region| {
+    let status = |region: &TestRegion| {
         let tried = region.bases().into_iter().find(|b| b.id == trial.base);
         tried.unwrap().record.status
     };
@@ -248,7 +251,7 @@ async fn retention_waits_for_a_trial_until_its_node_is_lost() {
 
 #[tokio::test]
 async fn a_failed_trial_is_followed_by_a_base_even_if_nothing_was_written() {
-    let mut region = Region::backed_up().await;
+    let mut region = TestRegion::backed_up().await;
     region.decide().await;
     region.take(&region.bases()[0].id, 0, 0).await;
     let due = |backup: &mut ClusterBackup| backup.trials.began = Some(ago(2));
@@ -258,7 +261,7 @@ async fn a_failed_trial_is_followed_by_a_base_even_if_nothing_was_written() {
     assert_eq!(region.bases().len(), 1);
     let fail = |backup: &mut ClusterBackup| {
         let trial = backup.trials.running.clone().unwrap();
-        let failed = TrialOutcome::Failed("damaged".into());
+        let failed = TrialRestoreOutcome::Failed("damaged".into());
         let end = apply_outcome(backup, &trial, &failed, UnixMillis::now());
         *backup = end.unwrap().backup;
         // Begin a log chain, as the archiver would next.
@@ -271,10 +274,10 @@ async fn a_failed_trial_is_followed_by_a_base_even_if_nothing_was_written() {
 
 #[tokio::test]
 async fn a_trial_ends_without_an_event_before_the_backups_of_its_cluster_go() {
-    let region = Region::on_trial().await;
+    let region = TestRegion::on_trial().await;
     region
         .change(|cluster| {
-            cluster.desired = Desired::Deleted;
+            cluster.desired = DesiredState::Deleted;
             cluster.members.clear();
         })
         .await;
@@ -293,7 +296,7 @@ async fn a_trial_ends_without_an_event_before_the_backups_of_its_cluster_go() {
 #[tokio::test]
 async fn a_paused_writer_resumes_only_if_its_last_records_never_reach_the_archive() {
     for (archived_until, resumes) in [(ago(0), false), (ago(2), true)] {
-        let region = Region::backed_up().await;
+        let region = TestRegion::backed_up().await;
         region.decide().await;
         region.take(&region.bases()[0].id, 50, 0).await;
         region
@@ -301,15 +304,15 @@ async fn a_paused_writer_resumes_only_if_its_last_records_never_reach_the_archiv
             .await;
         region
             .change(|cluster| {
-                cluster.settings.scaling = Some(Scaling {
-                    min: Capacity(0),
-                    max: Capacity::STEP,
+                cluster.settings.scaling = Some(ServerlessScaling {
+                    min: ServerlessCapacity(0),
+                    max: ServerlessCapacity::STEP,
                     pause_after_s: 300,
                 });
                 let writer = cluster.members.get_mut("m1").unwrap();
                 writer.class = SERVERLESS_CLASS.into();
                 (writer.pause, writer.state, writer.since) =
-                    (Some(Pause::Paused), MemberState::Stopped, ago(1));
+                    (Some(AutoPauseState::Paused), MemberState::Stopped, ago(1));
             })
             .await;
         region.decide().await;

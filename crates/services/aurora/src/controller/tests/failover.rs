@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use quorate_base::Epoch;
 use quorate_rds::clusters::fixture::address;
-use quorate_rds::clusters::model::{ClusterOrder, ClusterStatus};
+use quorate_rds::clusters::model::{ClusterOperation, ClusterStatus};
 use quorate_rds::model::MemberState;
 
-use super::region::{REPLACE_AFTER_MS, Region, node};
+use super::region::{REPLACE_AFTER_MS, TestRegion, node};
 
 #[tokio::test]
 async fn a_lost_writer_is_replaced_by_a_reader_at_the_next_epoch() {
-    let mut region = Region::running(3).await;
+    let mut region = TestRegion::running(3).await;
     region.lose("a-1", 0);
     region.decide().await;
     let deciding = region.cluster().await.record;
@@ -45,7 +45,7 @@ async fn a_lost_writer_is_replaced_by_a_reader_at_the_next_epoch() {
 
 #[tokio::test]
 async fn a_lost_writer_without_readers_comes_up_in_another_zone() {
-    let mut region = Region::running(1).await;
+    let mut region = TestRegion::running(1).await;
     region.lose("a-1", 0);
     region.settle().await;
     let cluster = region.cluster().await.record;
@@ -57,7 +57,7 @@ async fn a_lost_writer_without_readers_comes_up_in_another_zone() {
 
 #[tokio::test]
 async fn a_dead_engine_without_readers_is_mounted_again_where_it_was() {
-    let mut region = Region::running(1).await;
+    let mut region = TestRegion::running(1).await;
     region.gave_up.insert("m1".into(), Epoch(1));
     region.settle().await;
     let cluster = region.cluster().await.record;
@@ -69,17 +69,17 @@ async fn a_dead_engine_without_readers_is_mounted_again_where_it_was() {
 
 #[tokio::test]
 async fn a_report_of_an_older_epoch_changes_nothing() {
-    let mut region = Region::running(2).await;
+    let mut region = TestRegion::running(2).await;
     region.gave_up.insert("m1".into(), Epoch(0));
     assert!(region.settle().await.is_empty());
 }
 
 #[tokio::test]
 async fn an_ordered_failover_goes_to_its_target() {
-    let region = Region::running(3).await;
+    let region = TestRegion::running(3).await;
     let to = Some("m3".to_owned());
     region
-        .change(|cluster| cluster.order = Some(ClusterOrder::Failover { to }))
+        .change(|cluster| cluster.order = Some(ClusterOperation::Failover { to }))
         .await;
     region.settle().await;
     let cluster = region.cluster().await.record;
@@ -93,7 +93,7 @@ async fn an_ordered_failover_goes_to_its_target() {
 
 #[tokio::test]
 async fn a_new_writer_that_dies_too_is_replaced_at_yet_another_epoch() {
-    let mut region = Region::running(3).await;
+    let mut region = TestRegion::running(3).await;
     region.lose("a-1", 0);
     region.decide().await;
     // Bring node a-1 back before losing b-1. With both down, only three segments would be left, too few to open the volume.
@@ -107,7 +107,7 @@ async fn a_new_writer_that_dies_too_is_replaced_at_yet_another_epoch() {
 
 #[tokio::test]
 async fn endpoints_lead_away_from_a_reader_that_is_silent_and_it_moves_when_it_stays_so() {
-    let mut region = Region::running(3).await;
+    let mut region = TestRegion::running(3).await;
     region.lose("b-1", 0);
     region.decide().await;
     let readers = region.endpoint("rds-cluster-ro:c").unwrap();
@@ -126,11 +126,11 @@ async fn endpoints_lead_away_from_a_reader_that_is_silent_and_it_moves_when_it_s
 
 #[tokio::test]
 async fn an_ordered_failover_whose_target_is_lost_is_dropped() {
-    let mut region = Region::running(2).await;
+    let mut region = TestRegion::running(2).await;
     region
         .change(|cluster| {
             cluster.status = ClusterStatus::FailingOver;
-            cluster.order = Some(ClusterOrder::Failover { to: None });
+            cluster.order = Some(ClusterOperation::Failover { to: None });
         })
         .await;
     region.lose("b-1", 0);
@@ -151,7 +151,7 @@ async fn an_ordered_failover_whose_target_is_lost_is_dropped() {
 
 #[tokio::test]
 async fn attempts_to_mount_again_have_a_pause_between_them() {
-    let mut region = Region::running(1).await;
+    let mut region = TestRegion::running(1).await;
     region.gave_up.insert("m1".into(), Epoch(1));
     region.decide().await;
     region.gave_up.insert("m1".into(), Epoch(2));
@@ -165,7 +165,7 @@ async fn attempts_to_mount_again_have_a_pause_between_them() {
 
 #[tokio::test]
 async fn with_three_segments_readers_serve_and_nobody_is_promoted_before_the_fourth() {
-    let mut region = Region::running(3).await;
+    let mut region = TestRegion::running(3).await;
     region.lose("a-1", 0);
     region.lose("c-1", 0);
     region.settle().await;
@@ -174,7 +174,7 @@ async fn with_three_segments_readers_serve_and_nobody_is_promoted_before_the_fou
     assert_eq!((cluster.epoch, cluster.failover), (Epoch(1), None));
     let few = "storage: fewer than four segments of protection group 0 answer";
     assert_eq!(cluster.status_detail.as_deref(), Some(few));
-    let targets = |region: &Region, id: &str| region.endpoint(id).unwrap().targets;
+    let targets = |region: &TestRegion, id: &str| region.endpoint(id).unwrap().targets;
     assert!(targets(&region, "rds-cluster:c").is_empty());
     assert_eq!(targets(&region, "rds-cluster-ro:c"), [address(2)]);
     assert_eq!(targets(&region, "rds:m2"), [address(2)]);
@@ -200,7 +200,7 @@ async fn with_three_segments_readers_serve_and_nobody_is_promoted_before_the_fou
 
 #[tokio::test]
 async fn a_writer_that_gave_up_with_three_segments_is_not_followed() {
-    let mut region = Region::running(2).await;
+    let mut region = TestRegion::running(2).await;
     region.lose("c-1", 0);
     region.lose("a-2", 0);
     region.gave_up.insert("m1".into(), Epoch(1));
@@ -218,7 +218,7 @@ async fn a_writer_that_gave_up_with_three_segments_is_not_followed() {
 
 #[tokio::test]
 async fn a_leader_that_has_not_heard_of_four_segments_promotes_nobody() {
-    let mut region = Region::running(2).await;
+    let mut region = TestRegion::running(2).await;
     region.gave_up.insert("m1".into(), Epoch(1));
     region.silent = ["a-2", "c-1"].map(|name| (node(name), None)).into();
     assert!(region.decide().await.is_empty());
@@ -231,7 +231,7 @@ async fn a_leader_that_has_not_heard_of_four_segments_promotes_nobody() {
 
 #[tokio::test]
 async fn nodes_that_fell_silent_with_the_writers_do_not_count_for_its_successor() {
-    let mut region = Region::running(2).await;
+    let mut region = TestRegion::running(2).await;
     region.lose("a-1", 0);
     region.silent = BTreeMap::from([(node("c-1"), Some(1_700))]);
     region.decide().await;
@@ -246,7 +246,7 @@ async fn nodes_that_fell_silent_with_the_writers_do_not_count_for_its_successor(
 
 #[tokio::test]
 async fn a_failover_that_lost_its_fourth_segment_reports_what_it_waits_for() {
-    let mut region = Region::running(2).await;
+    let mut region = TestRegion::running(2).await;
     region.lose("a-1", 0);
     region.decide().await;
     let reason = region.cluster().await.record.status_detail;
@@ -261,7 +261,7 @@ async fn a_failover_that_lost_its_fourth_segment_reports_what_it_waits_for() {
 
 #[tokio::test]
 async fn storage_that_takes_no_writes_is_reported_while_it_does_not() {
-    let mut region = Region::running(2).await;
+    let mut region = TestRegion::running(2).await;
     let detail = Some("storage: no write quorum".to_owned());
     region.detail.clone_from(&detail);
     region.decide().await;

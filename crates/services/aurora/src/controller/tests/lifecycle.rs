@@ -3,16 +3,16 @@
 use std::collections::BTreeSet;
 
 use quorate_base::{Epoch, NodeId};
-use quorate_control::{Endpoint, Stored, Txn};
+use quorate_control::{Endpoint, StoredRecord, Txn};
 use quorate_rds::clusters::fixture::address;
-use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesired, Volume};
-use quorate_rds::model::{Desired, PasswordVerifier, Status};
+use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesiredState, VolumeRecord};
+use quorate_rds::model::{DesiredState, InstanceStatus, PasswordVerifier};
 
-use super::region::{Region, new_cluster, node};
+use super::region::{TestRegion, new_cluster, node};
 
 #[tokio::test]
 async fn a_new_cluster_is_available_before_it_has_members() {
-    let region = Region::running(0).await;
+    let region = TestRegion::running(0).await;
     let volume = region.volume().await.record;
     assert_eq!(volume.groups.len(), 1);
     assert_eq!(volume.groups[0].sets[0].len(), 6);
@@ -23,7 +23,7 @@ async fn a_new_cluster_is_available_before_it_has_members() {
 
 #[tokio::test]
 async fn members_spread_over_zones_and_the_first_one_writes() {
-    let region = Region::running(3).await;
+    let region = TestRegion::running(3).await;
     let cluster = region.cluster().await.record;
     let nodes = cluster.members.values().map(|m| m.node.as_ref().unwrap());
     let zones: BTreeSet<_> = nodes.map(NodeId::zone).collect();
@@ -31,7 +31,7 @@ async fn members_spread_over_zones_and_the_first_one_writes() {
     assert_eq!(cluster.writer.as_deref(), Some("m1"));
     assert!(cluster.created);
     let mut members = cluster.members.values();
-    assert!(members.all(|member| member.status == Status::Available));
+    assert!(members.all(|member| member.status == InstanceStatus::Available));
     let targets = |id: &str| region.endpoint(id).unwrap().targets;
     assert_eq!(targets("rds-cluster:c"), [address(1)]);
     assert_eq!(targets("rds-cluster-ro:c"), [address(2), address(3)]);
@@ -42,7 +42,7 @@ async fn members_spread_over_zones_and_the_first_one_writes() {
 async fn a_member_goes_to_the_zone_asked_for() {
     let mut cluster = new_cluster(1);
     cluster.members.get_mut("m1").unwrap().zone = Some(node("c-1").zone());
-    let region = Region::new(&cluster).await;
+    let region = TestRegion::new(&cluster).await;
     region.settle().await;
     let cluster = region.cluster().await.record;
     assert_eq!(cluster.members["m1"].node, Some(node("c-1")));
@@ -50,44 +50,46 @@ async fn a_member_goes_to_the_zone_asked_for() {
 
 #[tokio::test]
 async fn a_cluster_stops_and_starts_at_an_epoch_of_its_own() {
-    let region = Region::running(2).await;
+    let region = TestRegion::running(2).await;
     region
         .change(|cluster| {
-            cluster.desired = Desired::Stopped;
+            cluster.desired = DesiredState::Stopped;
             cluster.status = ClusterStatus::Stopping;
             for member in cluster.members.values_mut() {
-                member.status = Status::Stopping;
+                member.status = InstanceStatus::Stopping;
             }
         })
         .await;
     region.settle().await;
     let stopped = region.cluster().await.record;
     assert_eq!(stopped.status, ClusterStatus::Stopped);
-    assert_eq!(stopped.members["m1"].status, Status::Stopped);
+    assert_eq!(stopped.members["m1"].status, InstanceStatus::Stopped);
     assert_eq!(stopped.epoch, Epoch(2));
     assert!(region.endpoint("rds-cluster:c").unwrap().targets.is_empty());
     region
         .change(|cluster| {
-            cluster.desired = Desired::Running;
+            cluster.desired = DesiredState::Running;
             cluster.status = ClusterStatus::Starting;
             for member in cluster.members.values_mut() {
-                member.status = Status::Starting;
+                member.status = InstanceStatus::Starting;
             }
         })
         .await;
     region.settle().await;
     let started = region.cluster().await.record;
     assert_eq!(started.status, ClusterStatus::Available);
-    assert_eq!(started.members["m2"].status, Status::Available);
+    assert_eq!(started.members["m2"].status, InstanceStatus::Available);
     assert_eq!(started.serving, Some(Epoch(2)));
     assert!(region.events().contains(&"DB cluster started".to_owned()));
 }
 
 #[tokio::test]
 async fn the_writer_hands_over_before_it_is_deleted() {
-    let region = Region::running(2).await;
+    let region = TestRegion::running(2).await;
     region
-        .change(|cluster| cluster.members.get_mut("m1").unwrap().desired = MemberDesired::Deleted)
+        .change(|cluster| {
+            cluster.members.get_mut("m1").unwrap().desired = MemberDesiredState::Deleted
+        })
         .await;
     region.settle().await;
     let cluster = region.cluster().await.record;
@@ -102,9 +104,11 @@ async fn the_writer_hands_over_before_it_is_deleted() {
 
 #[tokio::test]
 async fn the_last_member_leaves_its_data_to_the_next_one() {
-    let region = Region::running(1).await;
+    let region = TestRegion::running(1).await;
     region
-        .change(|cluster| cluster.members.get_mut("m1").unwrap().desired = MemberDesired::Deleted)
+        .change(|cluster| {
+            cluster.members.get_mut("m1").unwrap().desired = MemberDesiredState::Deleted
+        })
         .await;
     region.settle().await;
     let empty = region.cluster().await.record;
@@ -123,11 +127,11 @@ async fn the_last_member_leaves_its_data_to_the_next_one() {
 
 #[tokio::test]
 async fn a_member_that_is_added_while_the_last_one_leaves_is_the_writer() {
-    let region = Region::running(1).await;
+    let region = TestRegion::running(1).await;
     region
         .change(|cluster| {
             let last = cluster.members.get_mut("m1").unwrap();
-            last.desired = MemberDesired::Deleted;
+            last.desired = MemberDesiredState::Deleted;
             // The member's node has cleaned up the deleted member, and the controller has not polled since.
             last.node = None;
             last.address = None;
@@ -143,17 +147,17 @@ async fn a_member_that_is_added_while_the_last_one_leaves_is_the_writer() {
 
 #[tokio::test]
 async fn a_deleted_cluster_goes_with_its_volume_and_endpoints() {
-    let region = Region::running(1).await;
+    let region = TestRegion::running(1).await;
     region
         .change(|cluster| {
-            cluster.desired = Desired::Deleted;
+            cluster.desired = DesiredState::Deleted;
             cluster.status = ClusterStatus::Deleting;
-            cluster.members.get_mut("m1").unwrap().desired = MemberDesired::Deleted;
+            cluster.members.get_mut("m1").unwrap().desired = MemberDesiredState::Deleted;
         })
         .await;
     region.settle().await;
-    let clusters: Vec<Stored<Cluster>> = region.catalog.view().list().unwrap();
-    let volumes: Vec<Stored<Volume>> = region.catalog.view().list().unwrap();
+    let clusters: Vec<StoredRecord<Cluster>> = region.catalog.view().list().unwrap();
+    let volumes: Vec<StoredRecord<VolumeRecord>> = region.catalog.view().list().unwrap();
     assert!(clusters.is_empty() && volumes.is_empty());
     for id in ["rds-cluster:c", "rds-cluster-ro:c", "rds:m1"] {
         assert_eq!(region.endpoint(id), None, "{id}");
@@ -163,7 +167,7 @@ async fn a_deleted_cluster_goes_with_its_volume_and_endpoints() {
 
 #[tokio::test]
 async fn a_new_password_is_in_force_when_the_writer_has_it() {
-    let region = Region::running(1).await;
+    let region = TestRegion::running(1).await;
     let verifier = PasswordVerifier::scram("another99");
     region
         .change(|cluster| {
@@ -182,7 +186,7 @@ async fn a_new_password_is_in_force_when_the_writer_has_it() {
 
 #[tokio::test]
 async fn logins_with_tokens_change_when_they_are_due() {
-    let region = Region::running(1).await;
+    let region = TestRegion::running(1).await;
     let ask = |apply_now| {
         region.change(move |cluster| {
             cluster.pending.iam_authentication = Some(true);
@@ -200,7 +204,7 @@ async fn logins_with_tokens_change_when_they_are_due() {
 
 #[tokio::test]
 async fn a_renamed_cluster_keeps_its_members_and_moves_its_endpoints() {
-    let region = Region::running(1).await;
+    let region = TestRegion::running(1).await;
     region
         .change(|cluster| {
             cluster.pending.new_id = Some("d".into());
@@ -218,7 +222,7 @@ async fn a_renamed_cluster_keeps_its_members_and_moves_its_endpoints() {
 
 #[tokio::test]
 async fn a_renamed_member_stays_the_writer() {
-    let region = Region::running(2).await;
+    let region = TestRegion::running(2).await;
     region
         .change(|cluster| {
             let pending = &mut cluster.members.get_mut("m1").unwrap().pending;
@@ -235,7 +239,7 @@ async fn a_renamed_member_stays_the_writer() {
 
 #[tokio::test]
 async fn another_class_restarts_the_member() {
-    let region = Region::running(1).await;
+    let region = TestRegion::running(1).await;
     region
         .change(|cluster| {
             let pending = &mut cluster.members.get_mut("m1").unwrap().pending;
@@ -247,17 +251,17 @@ async fn another_class_restarts_the_member() {
     let member = region.cluster().await.record.members["m1"].clone();
     assert_eq!(
         (member.status, member.order.is_some()),
-        (Status::Modifying, true)
+        (InstanceStatus::Modifying, true)
     );
     region.settle().await;
     let member = region.cluster().await.record.members["m1"].clone();
-    assert_eq!(member.status, Status::Available);
+    assert_eq!(member.status, InstanceStatus::Available);
     assert_eq!(member.class, "db.r6g.xlarge");
 }
 
 #[tokio::test]
 async fn a_clusters_other_endpoints_move_with_it_where_they_can() {
-    let region = Region::running(1).await;
+    let region = TestRegion::running(1).await;
     let reader = region.cluster().await.record.endpoints.reader;
     let taken = Endpoint {
         at: 7_002.into(),
@@ -282,7 +286,7 @@ async fn a_clusters_other_endpoints_move_with_it_where_they_can() {
 
 #[tokio::test]
 async fn a_cluster_moves_to_a_port_only_while_no_other_endpoint_has_it() {
-    let region = Region::running(1).await;
+    let region = TestRegion::running(1).await;
     let before = region.cluster().await.record.endpoints.writer;
     let other = Endpoint {
         at: 7_000.into(),

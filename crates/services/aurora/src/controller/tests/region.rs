@@ -4,24 +4,29 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
-use quorate_control::{Catalog, Endpoint, Plan, Roster, Session, Sessions, Stored, Txn};
+use quorate_control::{
+    Catalog, Endpoint, NodeRoster, NodeSession, NodeSessions, PlannedChange, StoredRecord, Txn,
+};
 use quorate_rds::clusters::fixture;
 use quorate_rds::clusters::model::{
-    AuroraEngineState, AuroraMemberReport, Cluster, ClusterMember, ClusterStatus, Group,
-    MemberDesired, SegmentHealth, SegmentReport, Volume, VolumeReport, WriterReport,
+    AuroraEngineState, AuroraMemberReport, Cluster, ClusterMember, ClusterStatus,
+    MemberDesiredState, ProtectionGroup, SegmentHealth, SegmentReport, VolumeRecord, VolumeReport,
+    VolumeWriterReport,
 };
-use quorate_rds::clusters::records::{self, At};
+use quorate_rds::clusters::transitions::{self, MemberAtEpoch};
 use quorate_rds::controller::ControllerConfig;
-use quorate_rds::decide::storage::GrowthRules;
+use quorate_rds::decide::storage::StorageAutoscalingRules;
 use quorate_rds::events::ResourceOwner;
-use quorate_rds::model::{Desired, EngineVersion, Event, Host, MemberState, Status};
+use quorate_rds::model::{
+    DesiredState, EngineVersion, Event, HostEngineList, InstanceStatus, MemberState,
+};
 use quorate_volume::protocol::{GroupIndex, Lsn, VolumeEpoch};
 
 use crate::controller::backup::{plan_backup, plan_backup_removal};
 use crate::controller::cluster::plan_cluster;
 use crate::controller::snapshot::plan_snapshot;
 use crate::controller::volume::plan_volume;
-use crate::controller::{AuroraConfig, World};
+use crate::controller::{AuroraControllerConfig, AuroraControllerInputs};
 
 pub(super) const REPLACE_AFTER_MS: u64 = 60_000;
 /// How long a node has been silent when its session expires.
@@ -34,7 +39,7 @@ const NODES: [&str; 4] = [
 ];
 
 /// A test region, with the faults that are injected into it.
-pub(super) struct Region {
+pub(super) struct TestRegion {
     pub(super) catalog: Catalog,
     /// Nodes without a session, and since when.
     pub(super) away: BTreeMap<NodeId, Duration>,
@@ -71,7 +76,7 @@ pub(super) fn new_cluster(members: u16) -> Cluster {
     cluster.created = false;
     cluster.credentials_applied = None;
     for member in cluster.members.values_mut() {
-        member.status = Status::Creating;
+        member.status = InstanceStatus::Creating;
         member.node = None;
         member.state = MemberState::Placed;
         member.address = None;
@@ -83,22 +88,22 @@ pub(super) fn new_cluster(members: u16) -> Cluster {
 /// Stops or starts a cluster, as the API does.
 pub(super) fn desire(
     cluster: &mut Cluster,
-    desired: Desired,
+    desired: DesiredState,
     status: ClusterStatus,
-    of_members: Status,
+    of_members: InstanceStatus,
 ) {
     cluster.desired = desired;
     cluster.status = status;
     let members = cluster.members.values_mut();
-    for member in members.filter(|m| m.desired == MemberDesired::Running) {
+    for member in members.filter(|m| m.desired == MemberDesiredState::Running) {
         member.status = of_members;
     }
 }
 
-impl Region {
-    pub(super) async fn new(cluster: &Cluster) -> Region {
+impl TestRegion {
+    pub(super) async fn new(cluster: &Cluster) -> TestRegion {
         let catalog = Catalog::in_memory();
-        let host = Host {
+        let host = HostEngineList {
             engines: vec![EngineVersion {
                 engine: "postgres".into(),
                 version: "15.18".into(),
@@ -114,10 +119,10 @@ impl Region {
             without_tokens: std::collections::BTreeMap::new(),
             without_aurora_tables: std::collections::BTreeMap::new(),
         };
-        let txn = records::insertion(Txn::new(), "c", cluster);
+        let txn = transitions::insertion(Txn::new(), "c", cluster);
         let txn = NODES.iter().fold(txn, |txn, node| txn.put(node, &host));
         catalog.commit(txn).await.unwrap();
-        Region {
+        TestRegion {
             catalog,
             away: BTreeMap::new(),
             silent: BTreeMap::new(),
@@ -132,8 +137,8 @@ impl Region {
     }
 
     /// A region whose cluster is running.
-    pub(super) async fn running(members: u16) -> Region {
-        let region = Region::new(&new_cluster(members)).await;
+    pub(super) async fn running(members: u16) -> TestRegion {
+        let region = TestRegion::new(&new_cluster(members)).await;
         region.settle().await;
         let cluster = region.cluster().await.record;
         assert_eq!(cluster.status, ClusterStatus::Available);
@@ -141,12 +146,12 @@ impl Region {
         region
     }
 
-    pub(super) async fn cluster(&self) -> Stored<Cluster> {
-        let clusters: Vec<Stored<Cluster>> = self.catalog.view().list().unwrap();
+    pub(super) async fn cluster(&self) -> StoredRecord<Cluster> {
+        let clusters: Vec<StoredRecord<Cluster>> = self.catalog.view().list().unwrap();
         clusters.into_iter().next().unwrap()
     }
 
-    pub(super) async fn volume(&self) -> Stored<Volume> {
+    pub(super) async fn volume(&self) -> StoredRecord<VolumeRecord> {
         let volume = self.catalog.read("cluster-TEST").await.unwrap();
         volume.unwrap()
     }
@@ -155,7 +160,7 @@ impl Region {
         let stored = self.cluster().await;
         let mut record = stored.record.clone();
         change(&mut record);
-        let txn = records::change(&stored, &record);
+        let txn = transitions::change(&stored, &record);
         self.catalog.commit(txn).await.unwrap();
     }
 
@@ -164,16 +169,16 @@ impl Region {
     }
 
     pub(super) fn endpoint(&self, id: &str) -> Option<Endpoint> {
-        let stored: Option<Stored<Endpoint>> = self.catalog.view().read(id).unwrap();
+        let stored: Option<StoredRecord<Endpoint>> = self.catalog.view().read(id).unwrap();
         stored.map(|stored| stored.record)
     }
 
     pub(super) fn events(&self) -> Vec<String> {
-        let events: Vec<Stored<Event>> = self.catalog.view().list().unwrap();
+        let events: Vec<StoredRecord<Event>> = self.catalog.view().list().unwrap();
         events.into_iter().map(|e| e.record.message).collect()
     }
 
-    fn sessions(&self, cluster: &Cluster, volume: Option<&Volume>) -> Sessions {
+    fn sessions(&self, cluster: &Cluster, volume: Option<&VolumeRecord>) -> NodeSessions {
         let session = |name: &&str| {
             let node: NodeId = name.parse().unwrap();
             let mut observed = BTreeMap::new();
@@ -189,7 +194,7 @@ impl Region {
                 let key = VolumeReport::key(&cluster.resource_id);
                 observed.insert(key, serde_json::to_vec(&report).unwrap().into());
             }
-            Session {
+            NodeSession {
                 alive: !self.away.contains_key(&node),
                 ended_ms: None,
                 silent_ms: self.silent_ms(&node),
@@ -197,7 +202,7 @@ impl Region {
                 observed,
             }
         };
-        Sessions {
+        NodeSessions {
             leader: node("a-1"),
             term: 1,
             sessions: NODES.iter().map(session).collect(),
@@ -222,7 +227,12 @@ impl Region {
         }
     }
 
-    fn volume_report(&self, cluster: &Cluster, volume: &Volume, node: &NodeId) -> VolumeReport {
+    fn volume_report(
+        &self,
+        cluster: &Cluster,
+        volume: &VolumeRecord,
+        node: &NodeId,
+    ) -> VolumeReport {
         let mut report = VolumeReport::default();
         if node.as_str().ends_with("b-1") {
             report.writer = Some(self.writer_report(cluster, volume));
@@ -249,15 +259,15 @@ impl Region {
 
     /// A fake report of the writer. It uses the current membership, and every replacement segment has caught up unless it is listed
     /// in `filling`.
-    fn writer_report(&self, cluster: &Cluster, volume: &Volume) -> WriterReport {
-        let is_filled = |group: &Group| {
+    fn writer_report(&self, cluster: &Cluster, volume: &VolumeRecord) -> VolumeWriterReport {
+        let is_filled = |group: &ProtectionGroup| {
             let incoming = group.replacement().map(|(incoming, _)| incoming.copy);
             incoming.is_some_and(|copy| !self.filling.contains(&copy))
         };
         let filled = (0..)
             .zip(&volume.groups)
             .filter(|(_, group)| is_filled(group));
-        WriterReport {
+        VolumeWriterReport {
             epoch: VolumeEpoch(cluster.epoch.0),
             vcl: Lsn(1),
             vdl: Lsn(1),
@@ -278,10 +288,10 @@ impl Region {
         Some(plan.what)
     }
 
-    pub(super) async fn plan(&self) -> Option<Plan> {
-        let clusters: Vec<Stored<Cluster>> = self.catalog.view().list().unwrap();
+    pub(super) async fn plan(&self) -> Option<PlannedChange> {
+        let clusters: Vec<StoredRecord<Cluster>> = self.catalog.view().list().unwrap();
         let stored = clusters.into_iter().next()?;
-        let volume: Option<Stored<Volume>> =
+        let volume: Option<StoredRecord<VolumeRecord>> =
             self.catalog.read(&stored.record.resource_id).await.unwrap();
         let sessions = self.sessions(&stored.record, volume.as_ref().map(|v| &v.record));
         let world = self.poll(sessions);
@@ -295,7 +305,7 @@ impl Region {
     /// Commits the controller's changes to the backups of deleted clusters, until none is due.
     pub(super) async fn decide_removals(&self) {
         loop {
-            let sessions = Sessions {
+            let sessions = NodeSessions {
                 leader: node("a-1"),
                 term: 1,
                 sessions: Vec::new(),
@@ -309,23 +319,24 @@ impl Region {
         }
     }
 
-    fn poll(&self, sessions: Sessions) -> World {
+    fn poll(&self, sessions: NodeSessions) -> AuroraControllerInputs {
         let view = self.catalog.view();
-        let roster = Roster::new(view, sessions, self.away.clone()).unwrap();
+        let roster = NodeRoster::new(view, sessions, self.away.clone()).unwrap();
         let config = ControllerConfig {
             backup_trial_every_ms: self.trial_every_ms,
             ..config()
         };
-        let mut world = World::poll(view, roster, &config, &self.aurora()).unwrap();
+        let mut world =
+            AuroraControllerInputs::poll(view, roster, &config, &self.aurora()).unwrap();
         world.set_now(self.now.unwrap_or(world.now));
         world
     }
 
-    fn aurora(&self) -> AuroraConfig {
-        AuroraConfig {
+    fn aurora(&self) -> AuroraControllerConfig {
+        AuroraControllerConfig {
             replace_after_ms: REPLACE_AFTER_MS,
             backs_up: self.backs_up,
-            ..AuroraConfig::default()
+            ..AuroraControllerConfig::default()
         }
     }
 
@@ -352,7 +363,7 @@ impl Region {
 
     /// Lets the first agent with a pending catalog write commit it. False if there was none.
     async fn agents_act(&self) -> bool {
-        let clusters: Vec<Stored<Cluster>> = self.catalog.view().list().unwrap();
+        let clusters: Vec<StoredRecord<Cluster>> = self.catalog.view().list().unwrap();
         let Some(stored) = clusters.into_iter().next() else {
             return false;
         };
@@ -364,7 +375,7 @@ impl Region {
         let Some(record) = next.filter(|record| record != cluster) else {
             return false;
         };
-        let txn = records::change(&stored, &record);
+        let txn = transitions::change(&stored, &record);
         self.catalog.commit(txn).await.unwrap();
         true
     }
@@ -380,17 +391,17 @@ impl Region {
         if self.away.contains_key(node) {
             return None;
         }
-        let at = At {
+        let at = MemberAtEpoch {
             member: id,
             node,
             epoch: cluster.epoch,
             now: fixture::NOW,
         };
-        if member.desired == MemberDesired::Deleted {
-            return records::member_let_go(cluster, id, node);
+        if member.desired == MemberDesiredState::Deleted {
+            return transitions::member_cleaned_up(cluster, id, node);
         }
-        if cluster.desired != Desired::Running {
-            return records::member_stopped(cluster, &at);
+        if cluster.desired != DesiredState::Running {
+            return transitions::member_stopped(cluster, &at);
         }
         if self.gave_up.get(id) == Some(&cluster.epoch) {
             return None;
@@ -398,14 +409,14 @@ impl Region {
         let runs = cluster.runs(member) && (!cluster.is_writer(id) || cluster.is_serving());
         if runs {
             let fingerprint = cluster.settings.master_verifier.fingerprint();
-            return records::member_rebooted(cluster, &at)
-                .or_else(|| records::credentials_taken(cluster, &at, &fingerprint));
+            return transitions::member_rebooted(cluster, &at)
+                .or_else(|| transitions::credentials_taken(cluster, &at, &fingerprint));
         }
         let address = fixture::address(id[1..].parse().unwrap());
         if cluster.is_writer(id) {
-            records::writer_serves(cluster, &at, address)
+            transitions::writer_serves(cluster, &at, address)
         } else if cluster.is_serving() || cluster.unwritable.is_some() {
-            records::reader_runs(cluster, &at, address)
+            transitions::reader_runs(cluster, &at, address)
         } else {
             None
         }
@@ -421,6 +432,6 @@ fn config() -> ControllerConfig {
         standby_replace_after_ms: REPLACE_AFTER_MS,
         backup_trial_every_ms: 0,
         storage_gib_bytes: 1 << 30,
-        storage_growth: GrowthRules::default(),
+        storage_growth: StorageAutoscalingRules::default(),
     }
 }

@@ -1,13 +1,13 @@
 //! A cluster gets another major version: a snapshot first, then its writer's agent upgrades the data.
 
 use quorate_rds::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus, ClusterUpgrade};
-use quorate_rds::clusters::records::{self, At};
-use quorate_rds::model::{MajorUpgrade, MemberState, SnapshotStatus, Status, UpgradeStage};
+use quorate_rds::clusters::transitions::{self, MemberAtEpoch};
+use quorate_rds::model::{InstanceStatus, MajorUpgrade, MemberState, SnapshotStatus, UpgradeStage};
 
-use super::region::Region;
+use super::region::TestRegion;
 
-async fn region_with_upgrade() -> Region {
-    let mut region = Region::running(2).await;
+async fn region_with_upgrade() -> TestRegion {
+    let mut region = TestRegion::running(2).await;
     region.backs_up = true;
     region.decide().await;
     region
@@ -25,13 +25,13 @@ async fn region_with_upgrade() -> Region {
     region
 }
 
-async fn stage(region: &Region) -> Option<UpgradeStage> {
+async fn stage(region: &TestRegion) -> Option<UpgradeStage> {
     let cluster = region.cluster().await.record;
     cluster.upgrades.present.map(|upgrade| upgrade.major.stage)
 }
 
 /// Records that the upgrade's compatibility check has passed, as the writer's agent would.
-async fn check(region: &Region) {
+async fn check(region: &TestRegion) {
     let checked = |cluster: &mut Cluster| {
         let upgrade = cluster.upgrades.present.as_mut().unwrap();
         upgrade.major.stage = UpgradeStage::Checked;
@@ -40,7 +40,7 @@ async fn check(region: &Region) {
     region.decide().await;
 }
 
-async fn end_snapshot(region: &Region, id: &str, status: SnapshotStatus) {
+async fn end_snapshot(region: &TestRegion, id: &str, status: SnapshotStatus) {
     let end = |snapshot: &mut ClusterSnapshot| {
         snapshot.status = status;
         true
@@ -59,7 +59,7 @@ async fn the_data_is_saved_before_it_is_brought_over() {
         cluster
             .members
             .values()
-            .all(|m| m.status == Status::Upgrading)
+            .all(|m| m.status == InstanceStatus::Upgrading)
     );
     check(&region).await;
     let Some(UpgradeStage::Saving(id)) = stage(&region).await else {
@@ -68,7 +68,7 @@ async fn the_data_is_saved_before_it_is_brought_over() {
     assert!(id.contains("-to-17-5-"), "{id}");
     end_snapshot(&region, &id, SnapshotStatus::Available).await;
     // The cluster's first automated snapshot is also in progress. It must capture the engine version in its own record.
-    let bases: Vec<quorate_control::Stored<ClusterSnapshot>> =
+    let bases: Vec<quorate_control::StoredRecord<ClusterSnapshot>> =
         region.catalog.view().list().unwrap();
     for base in bases.iter().filter(|base| base.id != id) {
         assert_ne!(stage(&region).await, Some(UpgradeStage::Changing));
@@ -105,14 +105,17 @@ async fn the_later_version_begins_with_the_next_epoch() {
     let before = region.cluster().await.record;
     let writer = before.writer.clone().unwrap();
     let node = before.members[&writer].node.clone().unwrap();
-    let at = |epoch| At {
+    let at = |epoch| MemberAtEpoch {
         member: &writer,
         node: &node,
         epoch,
         now: before.created_at,
     };
-    assert_eq!(records::upgraded(&before, &at(before.epoch.next())), None);
-    let after = records::upgraded(&before, &at(before.epoch)).unwrap();
+    assert_eq!(
+        transitions::upgraded(&before, &at(before.epoch.next())),
+        None
+    );
+    let after = transitions::upgraded(&before, &at(before.epoch)).unwrap();
     assert_eq!(after.epoch, before.epoch.next());
     assert_eq!(
         (after.upgrades.last, after.serving),
@@ -126,13 +129,13 @@ async fn the_later_version_begins_with_the_next_epoch() {
             ("m17", MemberState::Building)
         );
     }
-    assert_eq!(records::upgraded(&after, &at(after.epoch)), None);
+    assert_eq!(transitions::upgraded(&after, &at(after.epoch)), None);
 }
 
 #[tokio::test]
 async fn a_minor_upgrade_ends_when_the_members_have_restarted() {
     for members in [0, 2] {
-        let region = Region::running(members).await;
+        let region = TestRegion::running(members).await;
         region
             .change(|cluster| {
                 cluster.status = ClusterStatus::Upgrading;
@@ -150,17 +153,17 @@ async fn a_minor_upgrade_ends_when_the_members_have_restarted() {
         assert_eq!(cluster.status, ClusterStatus::Available);
         assert!(cluster.pending.is_empty() && !cluster.pending.apply_now);
         let mut members = cluster.members.values();
-        assert!(members.all(|m| m.status == Status::Available));
+        assert!(members.all(|m| m.status == InstanceStatus::Available));
     }
 }
 
 #[tokio::test]
 async fn an_upgrade_is_called_off_when_the_last_instance_is_deleted() {
-    use quorate_rds::clusters::model::MemberDesired;
+    use quorate_rds::clusters::model::MemberDesiredState;
     let region = region_with_upgrade().await;
     let delete = |cluster: &mut Cluster| {
         for member in cluster.members.values_mut() {
-            member.desired = MemberDesired::Deleted;
+            member.desired = MemberDesiredState::Deleted;
         }
     };
     region.change(delete).await;

@@ -3,11 +3,11 @@
 use quorate_control::{NodeRecord, Txn};
 use quorate_volume::protocol::{GroupIndex, MembershipEpoch, VolumeId};
 
-use super::region::{REPLACE_AFTER_MS, Region, node};
+use super::region::{REPLACE_AFTER_MS, TestRegion, node};
 
 #[tokio::test]
 async fn a_volume_grows_by_the_groups_that_its_writer_wants() {
-    let region = Region::running(1).await;
+    let region = TestRegion::running(1).await;
     let stored = region.volume().await;
     let mut record = stored.record.clone();
     record.wanted_groups = 3;
@@ -23,14 +23,14 @@ async fn a_volume_grows_by_the_groups_that_its_writer_wants() {
 
 #[tokio::test]
 async fn a_node_with_the_only_place_in_its_zone_is_waited_for() {
-    let mut region = Region::running(0).await;
+    let mut region = TestRegion::running(0).await;
     region.lose("b-1", 2 * REPLACE_AFTER_MS);
     assert!(region.decide().await.is_empty());
 }
 
 #[tokio::test]
 async fn a_segment_on_a_lost_node_goes_to_the_zones_other_one() {
-    let mut region = Region::running(0).await;
+    let mut region = TestRegion::running(0).await;
     // Both nodes of zone a already hold a segment. So the segment of the lost node a-2 must be replaced on a-1, beside the other.
     region.lose("a-2", 2 * REPLACE_AFTER_MS);
     region.filling.insert(6);
@@ -42,7 +42,7 @@ async fn a_segment_on_a_lost_node_goes_to_the_zones_other_one() {
 
 #[tokio::test]
 async fn a_replacement_is_finished_when_it_is_filled() {
-    let mut region = Region::running(0).await;
+    let mut region = TestRegion::running(0).await;
     let stored = region.volume().await;
     let mut record = stored.record.clone();
     // Put both segments of zone a on node a-1, as if they were placed while a-2 was down.
@@ -75,7 +75,7 @@ async fn a_replacement_is_finished_when_it_is_filled() {
 }
 
 /// Gives the volume `groups - 1` protection groups, and then lets the controller add the last one.
-async fn grow_to(region: &Region, groups: u32, volume_format: u32) -> Option<GroupIndex> {
+async fn grow_to(region: &TestRegion, groups: u32, volume_format: u32) -> Option<GroupIndex> {
     let stored = region.volume().await;
     let mut record = stored.record.clone();
     record
@@ -102,7 +102,7 @@ async fn grow_to(region: &Region, groups: u32, volume_format: u32) -> Option<Gro
 
 #[tokio::test]
 async fn groups_get_larger_once_there_are_many_and_every_node_knows_how() {
-    let region = Region::running(1).await;
+    let region = TestRegion::running(1).await;
     assert_eq!(grow_to(&region, 64, 2).await, None);
     assert_eq!(grow_to(&region, 70, 0).await, None);
     assert_eq!(grow_to(&region, 71, 2).await, Some(GroupIndex(70)));

@@ -10,7 +10,7 @@ use super::*;
 /// Runs `decide_writer` with only some nodes alive. Each character of `alive` is the zone letter of a live node.
 fn decide(cluster: &Cluster, alive: &str, writer_gave_up: bool) -> WriterDecision {
     let alive = alive.chars().map(fixture::node).collect();
-    decide_writer(&WriterFacts {
+    decide_writer(&WriterChoiceInputs {
         cluster,
         alive: &alive,
         leaving: &BTreeSet::new(),
@@ -22,7 +22,7 @@ fn decide(cluster: &Cluster, alive: &str, writer_gave_up: bool) -> WriterDecisio
 /// Decides while the volume has no write quorum of live segments.
 fn decide_unwritable(cluster: &Cluster, alive: &str, writer_gave_up: bool) -> WriterDecision {
     let alive = alive.chars().map(fixture::node).collect();
-    decide_writer(&WriterFacts {
+    decide_writer(&WriterChoiceInputs {
         cluster,
         alive: &alive,
         leaving: &BTreeSet::new(),
@@ -38,8 +38,8 @@ fn promoted(decision: &WriterDecision) -> Option<&str> {
     }
 }
 
-fn order(to: Option<&str>) -> Option<ClusterOrder> {
-    Some(ClusterOrder::Failover {
+fn order(to: Option<&str>) -> Option<ClusterOperation> {
+    Some(ClusterOperation::Failover {
         to: to.map(str::to_owned),
     })
 }
@@ -127,9 +127,9 @@ fn an_ordered_failover_goes_to_its_target_or_is_dropped() {
 #[test]
 fn a_writer_that_is_deleted_hands_over_while_there_is_somebody() {
     let mut cluster = fixture::cluster(2);
-    cluster.members.get_mut("m1").unwrap().desired = MemberDesired::Deleted;
+    cluster.members.get_mut("m1").unwrap().desired = MemberDesiredState::Deleted;
     assert_eq!(promoted(&decide(&cluster, "ab", false)), Some("m2"));
-    cluster.members.get_mut("m2").unwrap().desired = MemberDesired::Deleted;
+    cluster.members.get_mut("m2").unwrap().desired = MemberDesiredState::Deleted;
     assert_eq!(decide(&cluster, "ab", false), WriterDecision::Stay);
     assert_eq!(decide(&cluster, "b", false), WriterDecision::Stay);
 }
@@ -138,7 +138,7 @@ fn a_writer_that_is_deleted_hands_over_while_there_is_somebody() {
 fn a_cluster_that_should_not_run_gets_no_new_writer() {
     let mut cluster = fixture::cluster(3);
     cluster.order = order(None);
-    for desired in [Desired::Stopped, Desired::Deleted] {
+    for desired in [DesiredState::Stopped, DesiredState::Deleted] {
         cluster.desired = desired;
         assert_eq!(decide(&cluster, "bc", true), WriterDecision::Stay);
     }
@@ -151,7 +151,7 @@ fn nobody_becomes_the_writer_of_a_volume_that_cannot_be_opened() {
     let mut without = fixture::cluster(2);
     without.writer = None;
     let mut deleted = fixture::cluster(2);
-    deleted.members.get_mut("m1").unwrap().desired = MemberDesired::Deleted;
+    deleted.members.get_mut("m1").unwrap().desired = MemberDesiredState::Deleted;
     let cases = [
         ("a writer that is silent", &lost, "b", false),
         ("the same without a reader", &alone, "b", false),
@@ -187,7 +187,7 @@ fn a_failover_that_was_ordered_is_dropped_where_the_volume_cannot_be_opened() {
 fn a_writer_whose_node_leaves_hands_over_or_moves() {
     let alive = "abc".chars().map(fixture::node).collect();
     let decide = |cluster: &Cluster, leaving: &str| {
-        decide_writer(&WriterFacts {
+        decide_writer(&WriterChoiceInputs {
             cluster,
             alive: &alive,
             leaving: &leaving.chars().map(fixture::node).collect(),

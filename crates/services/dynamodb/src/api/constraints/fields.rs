@@ -6,7 +6,7 @@
 
 use std::sync::atomic::Ordering;
 
-use crate::api::constraints::json::{Json, Member};
+use crate::api::constraints::json::{Json, JsonMember};
 use crate::api::error::ApiError;
 
 /// The Java package of the shapes that AWS's error messages name.
@@ -18,14 +18,14 @@ const UNEXPECTED_VALUE: &str = "Unexpected value type in payload";
 
 /// A JSON object's fields.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Fields<'j> {
-    members: &'j [Member<'j>],
+pub(crate) struct JsonFields<'j> {
+    members: &'j [JsonMember<'j>],
 }
 
-impl<'j> Fields<'j> {
+impl<'j> JsonFields<'j> {
     /// Wraps a JSON object's fields.
-    pub(crate) fn of(members: &'j [Member<'j>]) -> Fields<'j> {
-        Fields { members }
+    pub(crate) fn of(members: &'j [JsonMember<'j>]) -> JsonFields<'j> {
+        JsonFields { members }
     }
 
     /// A field's value; the last one if the name is repeated.
@@ -43,7 +43,7 @@ impl<'j> Fields<'j> {
     /// # Errors
     /// `ValidationException` with the name of an unknown field.
     pub(crate) fn all_known(&self) -> Result<(), ApiError> {
-        let unknown = self.members.iter().find_map(Member::unasked);
+        let unknown = self.members.iter().find_map(JsonMember::unread_field);
         unknown.map_or(Ok(()), |name| Err(ApiError::not_offered(name)))
     }
 
@@ -72,7 +72,7 @@ impl<'j> Fields<'j> {
         &self,
         name: &str,
         shape: &str,
-    ) -> Result<Option<Fields<'j>>, ApiError> {
+    ) -> Result<Option<JsonFields<'j>>, ApiError> {
         let read = |value: &'j Json<'j>| structure_of(value, shape, UNEXPECTED_FIELD);
         self.get(name).map(read).transpose()
     }
@@ -99,18 +99,18 @@ impl<'j> Fields<'j> {
         &self,
         name: &str,
         shape: &str,
-    ) -> Result<Option<Vec<Fields<'j>>>, ApiError> {
+    ) -> Result<Option<Vec<JsonFields<'j>>>, ApiError> {
         let Some(list) = self.list(name)? else {
             return Ok(None);
         };
-        let element = |value| Fields::element(value, shape);
+        let element = |value| JsonFields::element(value, shape);
         list.iter().map(element).collect::<Result<_, _>>().map(Some)
     }
 
     /// Reads a list element or map value as a structure; `null` has no fields.
-    pub(crate) fn element(value: &'j Json<'j>, shape: &str) -> Result<Fields<'j>, ApiError> {
+    pub(crate) fn element(value: &'j Json<'j>, shape: &str) -> Result<JsonFields<'j>, ApiError> {
         match value {
-            Json::Null => Ok(Fields::default()),
+            Json::Null => Ok(JsonFields::default()),
             other => structure_of(other, shape, UNEXPECTED_VALUE),
         }
     }
@@ -159,9 +159,9 @@ fn structure_of<'j>(
     value: &'j Json<'j>,
     shape: &str,
     otherwise: &str,
-) -> Result<Fields<'j>, ApiError> {
+) -> Result<JsonFields<'j>, ApiError> {
     match value {
-        Json::Map(members) => Ok(Fields { members }),
+        Json::Map(members) => Ok(JsonFields { members }),
         Json::List(_) => Err(ApiError::serialization(format!(
             "Unrecognized collection type class {PACKAGE}.{shape}"
         ))),

@@ -30,27 +30,27 @@ pub(crate) enum Json<'a> {
     /// A JSON array.
     List(Vec<Json<'a>>),
     /// A JSON object's fields, in the order of the request body. A repeated name is kept twice, and lookups take the last.
-    Map(Vec<Member<'a>>),
+    Map(Vec<JsonMember<'a>>),
 }
 
 /// A field of a JSON object.
 #[derive(Debug)]
-pub(crate) struct Member<'a> {
+pub(crate) struct JsonMember<'a> {
     pub(super) name: Cow<'a, str>,
     pub(super) value: Json<'a>,
     /// Whether the handler has read this field.
     pub(super) is_read: AtomicBool,
 }
 
-impl Member<'_> {
+impl JsonMember<'_> {
     /// The name of a non-null field that the handler never read, at any depth. AWS's field names begin with a capital; other
     /// fields are ignored, as at AWS.
-    pub(super) fn unasked(&self) -> Option<&str> {
+    pub(super) fn unread_field(&self) -> Option<&str> {
         if self.value.is_null() || !self.name.starts_with(|c: char| c.is_ascii_uppercase()) {
             return None;
         }
         if self.is_read.load(Ordering::Relaxed) {
-            self.value.unasked()
+            self.value.unread_field()
         } else {
             Some(&self.name)
         }
@@ -62,7 +62,7 @@ impl<'a> Json<'a> {
     pub(crate) fn parse(bytes: &'a [u8]) -> Option<Json<'a>> {
         let left = Cell::new(VALUES_MAX);
         let mut parser = serde_json::Deserializer::from_slice(bytes);
-        let value = Seed(&left).deserialize(&mut parser).ok()?;
+        let value = JsonValueSeed(&left).deserialize(&mut parser).ok()?;
         parser.end().ok()?;
         Some(value)
     }
@@ -82,10 +82,10 @@ impl<'a> Json<'a> {
     }
 
     /// The name of a nested field that the handler never read.
-    fn unasked(&self) -> Option<&str> {
+    fn unread_field(&self) -> Option<&str> {
         match self {
-            Json::List(list) => list.iter().find_map(Json::unasked),
-            Json::Map(members) => members.iter().find_map(Member::unasked),
+            Json::List(list) => list.iter().find_map(Json::unread_field),
+            Json::Map(members) => members.iter().find_map(JsonMember::unread_field),
             _ => None,
         }
     }
@@ -93,9 +93,9 @@ impl<'a> Json<'a> {
 
 /// A serde seed that parses one JSON value. It counts the value against the limit on values in one request body.
 #[derive(Clone, Copy)]
-struct Seed<'c>(&'c Cell<usize>);
+struct JsonValueSeed<'c>(&'c Cell<usize>);
 
-impl<'de> DeserializeSeed<'de> for Seed<'_> {
+impl<'de> DeserializeSeed<'de> for JsonValueSeed<'_> {
     type Value = Json<'de>;
 
     fn deserialize<D: Deserializer<'de>>(self, parser: D) -> Result<Json<'de>, D::Error> {
@@ -108,7 +108,7 @@ impl<'de> DeserializeSeed<'de> for Seed<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Seed<'_> {
+impl<'de> Visitor<'de> for JsonValueSeed<'_> {
     type Value = Json<'de>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -157,10 +157,10 @@ impl<'de> Visitor<'de> for Seed<'_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Json<'de>, A::Error> {
         let mut members = Vec::new();
-        while let Some(name) = map.next_key_seed(Name)? {
+        while let Some(name) = map.next_key_seed(JsonFieldNameSeed)? {
             let value = map.next_value_seed(self)?;
             let is_read = AtomicBool::new(false);
-            members.push(Member {
+            members.push(JsonMember {
                 name,
                 value,
                 is_read,
@@ -171,9 +171,9 @@ impl<'de> Visitor<'de> for Seed<'_> {
 }
 
 /// A serde seed that parses the name of a JSON object's field.
-struct Name;
+struct JsonFieldNameSeed;
 
-impl<'de> DeserializeSeed<'de> for Name {
+impl<'de> DeserializeSeed<'de> for JsonFieldNameSeed {
     type Value = Cow<'de, str>;
 
     fn deserialize<D: Deserializer<'de>>(self, parser: D) -> Result<Cow<'de, str>, D::Error> {
@@ -181,7 +181,7 @@ impl<'de> DeserializeSeed<'de> for Name {
     }
 }
 
-impl<'de> Visitor<'de> for Name {
+impl<'de> Visitor<'de> for JsonFieldNameSeed {
     type Value = Cow<'de, str>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

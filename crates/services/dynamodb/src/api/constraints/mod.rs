@@ -1,24 +1,24 @@
 //! The constraints of AWS's API model on request parameters: types, lengths and enum values.
 //!
-//! A handler first reads its whole request through [`Fields`], where a wrong type is a `SerializationException`. It then checks
-//! each parameter with [`Violations`], which gives one `ValidationException` for all violated constraints. Semantic validation
+//! A handler first reads its whole request through [`JsonFields`], where a wrong type is a `SerializationException`. It then checks
+//! each parameter with [`ConstraintViolations`], which gives one `ValidationException` for all violated constraints. Semantic validation
 //! comes last.
 
 mod body;
-mod checked;
 mod fields;
 mod json;
-mod place;
+mod parameter_path;
 mod table_name;
+mod validated_params;
 mod violations;
 
-pub(crate) use body::Body;
-pub(crate) use checked::{below_table, check, required};
-pub(crate) use fields::Fields;
+pub(crate) use body::JsonRequestBody;
+pub(crate) use fields::JsonFields;
 pub(crate) use json::Json;
-pub(crate) use place::Place;
+pub(crate) use parameter_path::ParameterPath;
 pub(crate) use table_name::{check_table_name, is_table_name, required_table_name, table_of};
-pub(crate) use violations::Violations;
+pub(crate) use validated_params::{check, required, split_subresource_arn};
+pub(crate) use violations::ConstraintViolations;
 
 #[cfg(test)]
 mod tests;

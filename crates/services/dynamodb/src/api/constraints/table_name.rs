@@ -2,9 +2,9 @@
 
 use quorate_base::Arn;
 
-use crate::api::constraints::place::Place;
-use crate::api::constraints::violations::Violations;
-use crate::api::context::Context;
+use crate::api::constraints::parameter_path::ParameterPath;
+use crate::api::constraints::violations::ConstraintViolations;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 
 /// The maximum length of a request's `TableName`, which may be a table's name or its ARN.
@@ -12,7 +12,7 @@ const TEXT_LENGTH_MAX: usize = 1024;
 const NAME_LENGTH_MIN: usize = 3;
 const NAME_LENGTH_MAX: usize = 255;
 
-const AT: Place<'static> = Place::of("TableName");
+const AT: ParameterPath<'static> = ParameterPath::of("TableName");
 
 /// The `TableName` of an operation on tables, which AWS requires before it validates anything else.
 ///
@@ -27,14 +27,14 @@ pub(crate) fn required_table_name(value: Option<&str>) -> Result<&str, ApiError>
 }
 
 /// Checks a table name or ARN against AWS's model. Operations on items also call it for a missing name.
-pub(crate) fn check_table_name(violations: &mut Violations, value: Option<&str>) {
+pub(crate) fn check_table_name(violations: &mut ConstraintViolations, value: Option<&str>) {
     check_table_name_at(violations, &AT, value);
 }
 
 /// As `check_table_name`, for a name that is somewhere else in the request.
 pub(crate) fn check_table_name_at(
-    violations: &mut Violations,
-    at: &Place<'_>,
+    violations: &mut ConstraintViolations,
+    at: &ParameterPath<'_>,
     value: Option<&str>,
 ) {
     let Some(text) = value else {
@@ -64,7 +64,10 @@ pub(crate) fn check_table_name_at(
 /// # Errors
 /// `ValidationException` for an ARN that is none of a table of this region; `AccessDeniedException` when it is of
 /// another account's table.
-pub(crate) fn table_of<'t>(context: &Context<'_>, text: &'t str) -> Result<&'t str, ApiError> {
+pub(crate) fn table_of<'t>(
+    context: &RequestContext<'_>,
+    text: &'t str,
+) -> Result<&'t str, ApiError> {
     if !is_arn(text) {
         return Ok(text);
     }

@@ -14,10 +14,10 @@ fn message<T: std::fmt::Debug>(result: Result<T, ApiError>) -> String {
 /// Wraps `json` as the field `m` of a request body, and calls `read` on that body's fields.
 fn read<T>(
     json: &str,
-    read: impl FnOnce(&Fields<'_>) -> Result<T, ApiError>,
+    read: impl FnOnce(&JsonFields<'_>) -> Result<T, ApiError>,
 ) -> Result<T, ApiError> {
     let bytes = Bytes::from(format!("{{\"m\":{json}}}"));
-    let body = Body::parse(&bytes)?;
+    let body = JsonRequestBody::parse(&bytes)?;
     read(&body.fields())
 }
 
@@ -45,10 +45,10 @@ fn bodies_that_are_no_json_object_are_refused_without_a_message() {
         &many,
     ] {
         let bytes = Bytes::copy_from_slice(body.as_bytes());
-        assert_eq!(message(Body::parse(&bytes)), "");
+        assert_eq!(message(JsonRequestBody::parse(&bytes)), "");
     }
     let bytes = Bytes::from_static(b"{\"a\":\"\xff\xfe\"}");
-    assert_eq!(message(Body::parse(&bytes)), "");
+    assert_eq!(message(JsonRequestBody::parse(&bytes)), "");
 }
 
 #[test]
@@ -91,9 +91,9 @@ fn parameters_of_the_wrong_type_get_the_errors_of_aws() {
     for json in ["\"23\"", "true", "23", "34.56"] {
         let field = "Unexpected field type";
         assert_eq!(message(read(json, |f| f.list("m").map(drop))), field);
-        let structure = |f: &Fields<'_>| f.structure("m", "Tag").map(drop);
+        let structure = |f: &JsonFields<'_>| f.structure("m", "Tag").map(drop);
         assert_eq!(message(read(json, structure)), field);
-        let element = |f: &Fields<'_>| f.structures("m", "Tag").map(drop);
+        let element = |f: &JsonFields<'_>| f.structures("m", "Tag").map(drop);
         let got = message(read(&format!("[{json}]"), element));
         assert_eq!(got, "Unexpected value type in payload");
     }
@@ -114,7 +114,7 @@ fn collections_of_the_wrong_kind_name_the_class() {
 #[test]
 fn the_last_of_a_name_counts_and_null_is_absent() {
     let bytes = Bytes::from_static(br#"{"a":1,"a":2,"b":null,"c":2.9,"d":"x\ny"}"#);
-    let body = Body::parse(&bytes).unwrap();
+    let body = JsonRequestBody::parse(&bytes).unwrap();
     let fields = body.fields();
     assert_eq!(fields.long("a").unwrap(), Some(2));
     assert_eq!(fields.string("b").unwrap(), None);
@@ -127,7 +127,7 @@ fn the_last_of_a_name_counts_and_null_is_absent() {
 fn a_parameter_that_nobody_read_is_reported() {
     let reported = |json: &'static str| {
         let bytes = Bytes::from_static(json.as_bytes());
-        let body = Body::parse(&bytes).unwrap();
+        let body = JsonRequestBody::parse(&bytes).unwrap();
         let fields = body.fields();
         fields.string("Name").unwrap();
         for one in fields.structures("Tags", "Tag").unwrap().iter().flatten() {
@@ -151,7 +151,7 @@ fn a_parameter_that_nobody_read_is_reported() {
 
 #[test]
 fn places_are_written_as_aws_writes_them() {
-    let map = Place::of("RequestItems");
+    let map = ParameterPath::of("RequestItems");
     let list = map.entry("orders");
     let element = list.element(2);
     let place = element.member("PutRequest");
@@ -164,11 +164,11 @@ fn places_are_written_as_aws_writes_them() {
 #[test]
 fn the_newer_layer_speaks_first_and_alone() {
     let reported = |name: &str, limit: i64, key: Option<&str>| {
-        let mut violations = Violations::newer();
+        let mut violations = ConstraintViolations::newer();
         check_table_name(&mut violations, Some(name));
-        violations.one_of(&Place::of("ReturnValues"), "INVALID", &["NONE"]);
-        violations.at_least(&Place::of("Limit"), limit, 1);
-        violations.required(&Place::of("Key"), key);
+        violations.one_of(&ParameterPath::of("ReturnValues"), "INVALID", &["NONE"]);
+        violations.at_least(&ParameterPath::of("Limit"), limit, 1);
+        violations.required(&ParameterPath::of("Key"), key);
         violations.finish().unwrap_err().message
     };
     let at_least = "failed to satisfy constraint: Member must have";
@@ -193,7 +193,7 @@ fn the_newer_layer_speaks_first_and_alone() {
 #[test]
 fn names_of_tables_in_operations_on_items() {
     let reported = |name: Option<&str>| {
-        let mut violations = Violations::new();
+        let mut violations = ConstraintViolations::new();
         check_table_name(&mut violations, name);
         violations.finish().err().map(|e| e.message)
     };

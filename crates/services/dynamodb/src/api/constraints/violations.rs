@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use crate::api::constraints::place::Place;
+use crate::api::constraints::parameter_path::ParameterPath;
 use crate::api::error::ApiError;
 
 /// AWS reports at most ten violations.
@@ -15,13 +15,13 @@ const REPORTED_MAX: usize = 10;
 /// request that lacks a required parameter is reported only by the older one. Source: captures of October and November 2026 from
 /// all regions in github.com/paritysuite/dynamodb-conformance.
 #[derive(Debug, Default)]
-pub(crate) struct Violations {
-    found: Vec<Violation>,
+pub(crate) struct ConstraintViolations {
+    found: Vec<ConstraintViolation>,
     newer: bool,
 }
 
 #[derive(Debug)]
-struct Violation {
+struct ConstraintViolation {
     /// The violations as AWS's older request validator words them. AWS has two validators, with different messages.
     text: String,
     /// The violation as AWS's newer request validator words it. That validator runs before the older one.
@@ -30,22 +30,22 @@ struct Violation {
     missing: bool,
 }
 
-impl Violations {
+impl ConstraintViolations {
     /// An empty collector of constraint violations, for an operation that AWS checks with its older request validator only.
-    pub(crate) fn new() -> Violations {
-        Violations::default()
+    pub(crate) fn new() -> ConstraintViolations {
+        ConstraintViolations::default()
     }
 
     /// An empty collector of constraint violations, for an operation that AWS checks with its newer request validator first.
-    pub(crate) fn newer() -> Violations {
-        Violations {
+    pub(crate) fn newer() -> ConstraintViolations {
+        ConstraintViolations {
             newer: true,
-            ..Violations::default()
+            ..ConstraintViolations::default()
         }
     }
 
     /// Records a violation if the required parameter is missing.
-    pub(crate) fn required<T: ?Sized>(&mut self, at: &Place<'_>, value: Option<&T>) {
+    pub(crate) fn required<T: ?Sized>(&mut self, at: &ParameterPath<'_>, value: Option<&T>) {
         if value.is_none() {
             let text = violation("null", at, "Member must not be null");
             self.push(text, None, true);
@@ -53,7 +53,7 @@ impl Violations {
     }
 
     /// Records a violation unless the string parameter has `min` to `max` characters.
-    pub(crate) fn length(&mut self, at: &Place<'_>, text: &str, min: usize, max: usize) {
+    pub(crate) fn length(&mut self, at: &ParameterPath<'_>, text: &str, min: usize, max: usize) {
         let length = text.chars().count();
         self.size(at, length, min, max, || text.to_owned());
     }
@@ -61,7 +61,7 @@ impl Violations {
     /// Records a violation unless the collection's size is from `min` to `max`. `display` formats the collection for the message.
     pub(crate) fn size(
         &mut self,
-        at: &Place<'_>,
+        at: &ParameterPath<'_>,
         size: usize,
         min: usize,
         max: usize,
@@ -74,7 +74,13 @@ impl Violations {
 
     /// Records a violation unless the collection's size is from `min` to `max`. The message has the collection's full path, as in
     /// AWS's newer request validator.
-    pub(crate) fn inner_size(&mut self, at: &Place<'_>, size: usize, min: usize, max: usize) {
+    pub(crate) fn inner_size(
+        &mut self,
+        at: &ParameterPath<'_>,
+        size: usize,
+        min: usize,
+        max: usize,
+    ) {
         if let Some(constraint) = size_constraint(size, min, max) {
             let name = at.as_modelled();
             let text = format!("Value at '{name}' failed to satisfy constraint: {constraint}");
@@ -83,7 +89,7 @@ impl Violations {
     }
 
     /// Records a violation unless the string parameter is a valid name: one or more letters, digits, `_`, `.` and `-`.
-    pub(crate) fn name(&mut self, at: &Place<'_>, text: &str) {
+    pub(crate) fn name(&mut self, at: &ParameterPath<'_>, text: &str) {
         let fits = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'.' | b'-');
         if text.is_empty() || !text.bytes().all(fits) {
             self.add(
@@ -95,7 +101,7 @@ impl Violations {
     }
 
     /// Records a violation unless the string parameter is one of `set`. The message lists `set`, so it must be in AWS's order.
-    pub(crate) fn one_of(&mut self, at: &Place<'_>, text: &str, set: &[&str]) {
+    pub(crate) fn one_of(&mut self, at: &ParameterPath<'_>, text: &str, set: &[&str]) {
         if !set.contains(&text) {
             let set = set.join(", ");
             self.add(
@@ -107,7 +113,7 @@ impl Violations {
     }
 
     /// Records a violation if the numeric parameter is below `min`.
-    pub(crate) fn at_least(&mut self, at: &Place<'_>, value: i64, min: i64) {
+    pub(crate) fn at_least(&mut self, at: &ParameterPath<'_>, value: i64, min: i64) {
         if value < min {
             let constraint = format!("Member must have value greater than or equal to {min}");
             self.outside(format_args!("'{value}'"), at, &constraint);
@@ -115,7 +121,7 @@ impl Violations {
     }
 
     /// Records a violation if the numeric parameter is above `max`.
-    pub(crate) fn at_most(&mut self, at: &Place<'_>, value: i64, max: i64) {
+    pub(crate) fn at_most(&mut self, at: &ParameterPath<'_>, value: i64, max: i64) {
         if value > max {
             let constraint = format!("Member must have value less than or equal to {max}");
             self.outside(format_args!("'{value}'"), at, &constraint);
@@ -123,12 +129,17 @@ impl Violations {
     }
 
     /// Adds a violation with the message of AWS's older validation layer; `value` is `null` or in quotes.
-    pub(crate) fn add(&mut self, value: impl Display, at: &Place<'_>, constraint: impl Display) {
+    pub(crate) fn add(
+        &mut self,
+        value: impl Display,
+        at: &ParameterPath<'_>,
+        constraint: impl Display,
+    ) {
         self.push(violation(value, at, constraint), None, false);
     }
 
     /// Records the violation of a length or range constraint, in the wording of both AWS's older and newer request validators.
-    fn outside(&mut self, value: impl Display, at: &Place<'_>, constraint: &str) {
+    fn outside(&mut self, value: impl Display, at: &ParameterPath<'_>, constraint: &str) {
         let name = at.top_name().filter(|_| self.newer);
         let newer = name
             .map(|name| format!("Value at '{name}' failed to satisfy constraint: {constraint}"));
@@ -137,7 +148,7 @@ impl Violations {
 
     fn push(&mut self, text: String, newer: Option<String>, missing: bool) {
         if self.found.len() < REPORTED_MAX {
-            self.found.push(Violation {
+            self.found.push(ConstraintViolation {
                 text,
                 newer,
                 missing,
@@ -186,6 +197,6 @@ fn size_constraint(size: usize, min: usize, max: usize) -> Option<String> {
     }
 }
 
-fn violation(value: impl Display, at: &Place<'_>, constraint: impl Display) -> String {
+fn violation(value: impl Display, at: &ParameterPath<'_>, constraint: impl Display) -> String {
     format!("Value {value} at '{at}' failed to satisfy constraint: {constraint}")
 }

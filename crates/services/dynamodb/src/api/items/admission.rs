@@ -8,18 +8,20 @@ use serde_json::{Map, Value};
 use quorate_dynamo_lang::{AttributeValue, KeyCondition, item_bytes};
 use quorate_dynamo_store::WriteOp;
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::hot_keys::Contributor;
+use crate::api::hot_keys::ContributorKey;
 use crate::api::items::cancellation::cancelled_because;
-use crate::api::items::capacity::{Consumed, Units};
-use crate::api::usage::{Of, READ_UNITS, WRITE_UNITS};
-use crate::messages::{Answer, NotWritten};
+use crate::api::items::consumed_capacity::{CapacityUnits, ConsumedCapacity};
+use crate::api::usage_metrics::{READ_UNITS, UsageSubject, WRITE_UNITS};
+use crate::messages::{PartitionResponse, WriteRejection};
 use crate::model::{
     Billing, GlobalIndex, IndexNumber, IndexStatus, Projection, TableRecord, Throughput,
 };
 use crate::routing::TableRoute;
-use crate::throttle::{Key, Limit, Limits, Side, UNIT};
+use crate::throttle::{
+    ThroughputKind, ThroughputLimit, ThroughputLimitKey, ThroughputLimiter, UNIT,
+};
 
 /// AWS's "5 minutes (300 seconds) of unused read and write capacity".
 const BURST_S: u64 = 300;
@@ -32,11 +34,11 @@ const WRITE_WEIGHT: u64 = 3;
 /// stay charged.
 #[must_use]
 #[derive(Default)]
-pub(crate) struct Admitted {
-    held: Vec<(Key, u64)>,
+pub(crate) struct CapacityReservation {
+    held: Vec<(ThroughputLimitKey, u64)>,
     /// The table or index whose CloudWatch metrics count this read. It is set even if that has no throughput limit.
-    read_of: Option<Of>,
-    contributors: Vec<Contributor>,
+    read_of: Option<UsageSubject>,
+    contributors: Vec<ContributorKey>,
 }
 
 /// Admits a read of the table (`IndexNumber::TABLE`) or of a GSI.
@@ -44,21 +46,21 @@ pub(crate) struct Admitted {
 /// # Errors
 /// AWS's throttling exceptions.
 pub(crate) async fn read<'k>(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     route: &TableRoute,
     index: IndexNumber,
     strong: bool,
     key: impl Fn(&str) -> Option<&'k AttributeValue>,
-) -> Result<Admitted, ApiError> {
+) -> Result<CapacityReservation, ApiError> {
     let record = &route.table.record;
     let global = record.global_indexes.iter().find(|i| i.number == index);
     let throughput = global.map_or(&record.throughput, |index| &index.throughput);
-    let mut gate = Gate::of(context, route, Side::Read);
-    gate.admitted.read_of = Some(Of::Index(record.number, index));
+    let mut gate = AdmissionCheck::of(context, route, ThroughputKind::Read);
+    gate.admitted.read_of = Some(UsageSubject::Index(record.number, index));
     gate.admitted
         .contributors
-        .extend(Contributor::of(record, index, key));
-    let estimate = Units::read(0, strong).millis();
+        .extend(ContributorKey::of(record, index, key));
+    let estimate = CapacityUnits::read(0, strong).millis();
     gate.pass(index, throughput, || estimate).await?;
     Ok(gate.admitted)
 }
@@ -68,21 +70,21 @@ pub(crate) async fn read<'k>(
 /// # Errors
 /// As `read`.
 pub(crate) async fn write(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     route: &TableRoute,
     op: &WriteOp,
-) -> Result<Admitted, ApiError> {
+) -> Result<CapacityReservation, ApiError> {
     let record = &route.table.record;
-    let mut gate = Gate::of(context, route, Side::Write);
+    let mut gate = AdmissionCheck::of(context, route, ThroughputKind::Write);
     gate.admitted.contributors.extend(
         record
             .contributor_insights
             .iter()
-            .filter_map(|it| Contributor::of(record, it.index, |name| op.key().get(name))),
+            .filter_map(|it| ContributorKey::of(record, it.index, |name| op.key().get(name))),
     );
     let estimate = || match op {
-        WriteOp::Put { item, .. } => Units::write(item_bytes(item) as u64).millis(),
-        _ => Units::write(0).millis(),
+        WriteOp::Put { item, .. } => CapacityUnits::write(item_bytes(item) as u64).millis(),
+        _ => CapacityUnits::write(0).millis(),
     };
     gate.pass(IndexNumber::TABLE, &record.throughput, estimate)
         .await?;
@@ -94,9 +96,9 @@ pub(crate) async fn write(
     Ok(gate.admitted)
 }
 
-impl Admitted {
+impl CapacityReservation {
     /// Charges a finished read's actual capacity units.
-    pub(crate) fn settle_read(self, context: &Context<'_>, units: Units) {
+    pub(crate) fn settle_read(self, context: &RequestContext<'_>, units: CapacityUnits) {
         for by in self.contributors {
             context
                 .region
@@ -114,7 +116,7 @@ impl Admitted {
     }
 
     /// Refunds the capacity of an operation that was not executed.
-    pub(crate) fn give_back(self, context: &Context<'_>) {
+    pub(crate) fn refund(self, context: &RequestContext<'_>) {
         for (key, estimate) in self.held {
             context.region.limits.settle(key, estimate, 0);
         }
@@ -123,15 +125,15 @@ impl Admitted {
     /// Charges a write. The cost of LSIs counts against the table.
     pub(crate) fn settle_write(
         self,
-        context: &Context<'_>,
+        context: &RequestContext<'_>,
         record: &TableRecord,
-        consumed: &Consumed,
+        consumed: &ConsumedCapacity,
     ) {
         let local = consumed.local.values();
         let own = local.fold(consumed.table, |sum, units| sum.plus(*units));
         count(
             context,
-            Of::Index(record.number, IndexNumber::TABLE),
+            UsageSubject::Index(record.number, IndexNumber::TABLE),
             WRITE_UNITS,
             own,
         );
@@ -139,7 +141,7 @@ impl Admitted {
             if let Some(units) = consumed.global.get(&index.name) {
                 count(
                     context,
-                    Of::Index(record.number, index.number),
+                    UsageSubject::Index(record.number, index.number),
                     WRITE_UNITS,
                     *units,
                 );
@@ -166,12 +168,16 @@ impl Admitted {
 }
 
 /// Records the capacity consumed by a write whose condition failed, which depends on the stored item's size.
-pub(crate) fn count_failed_condition(context: &Context<'_>, record: &TableRecord, answer: &Answer) {
-    if let Answer::NotWritten(NotWritten::ConditionFailed { old }) = answer {
-        let units = Units::write(old.as_ref().map_or(1, item_bytes) as u64);
+pub(crate) fn count_failed_condition(
+    context: &RequestContext<'_>,
+    record: &TableRecord,
+    answer: &PartitionResponse,
+) {
+    if let PartitionResponse::NotWritten(WriteRejection::ConditionFailed { old }) = answer {
+        let units = CapacityUnits::write(old.as_ref().map_or(1, item_bytes) as u64);
         count(
             context,
-            Of::Index(record.number, IndexNumber::TABLE),
+            UsageSubject::Index(record.number, IndexNumber::TABLE),
             WRITE_UNITS,
             units,
         );
@@ -189,19 +195,24 @@ pub(crate) fn partition_key<'k>(query: &'k KeyCondition, name: &str) -> Option<&
 
 /// Records the metric of how many items a query or scan page returned.
 pub(crate) fn count_returned(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     route: &TableRoute,
     operation: &'static str,
     items: u64,
 ) {
     context.region.usage.count(
-        Of::Operation(route.table.record.number, operation),
+        UsageSubject::Operation(route.table.record.number, operation),
         "ReturnedItemCount",
         items as f64,
     );
 }
 
-fn count(context: &Context<'_>, of: Of, metric: &'static str, units: Units) {
+fn count(
+    context: &RequestContext<'_>,
+    of: UsageSubject,
+    metric: &'static str,
+    units: CapacityUnits,
+) {
     context
         .region
         .usage
@@ -213,9 +224,9 @@ fn count(context: &Context<'_>, of: Of, metric: &'static str, units: Units) {
 /// # Errors
 /// `TransactionCanceledException` with a reason for each action.
 pub(crate) async fn all(
-    context: &Context<'_>,
-    request: impl Iterator<Item = impl Future<Output = Result<Admitted, ApiError>>>,
-) -> Result<Vec<Admitted>, ApiError> {
+    context: &RequestContext<'_>,
+    request: impl Iterator<Item = impl Future<Output = Result<CapacityReservation, ApiError>>>,
+) -> Result<Vec<CapacityReservation>, ApiError> {
     let mut admitted = Vec::new();
     let mut reasons = Vec::new();
     for one in request {
@@ -232,7 +243,7 @@ pub(crate) async fn all(
         return Ok(admitted);
     }
     for one in admitted {
-        one.give_back(context);
+        one.refund(context);
     }
     Err(cancelled_because(reasons))
 }
@@ -256,23 +267,27 @@ pub(crate) fn cancellation_reason(e: ApiError) -> (&'static str, Map<String, Val
 }
 
 /// The admission check of one operation against its throughput limits.
-struct Gate<'a> {
-    context: &'a Context<'a>,
+struct AdmissionCheck<'a> {
+    context: &'a RequestContext<'a>,
     route: &'a TableRoute,
-    side: Side,
-    admitted: Admitted,
+    side: ThroughputKind,
+    admitted: CapacityReservation,
 }
 
-impl<'a> Gate<'a> {
-    fn of(context: &'a Context<'a>, route: &'a TableRoute, side: Side) -> Gate<'a> {
+impl<'a> AdmissionCheck<'a> {
+    fn of(
+        context: &'a RequestContext<'a>,
+        route: &'a TableRoute,
+        side: ThroughputKind,
+    ) -> AdmissionCheck<'a> {
         context
             .first_table
             .get_or_init(|| route.table.record.number);
-        Gate {
+        AdmissionCheck {
             context,
             route,
             side,
-            admitted: Admitted::default(),
+            admitted: CapacityReservation::default(),
         }
     }
 
@@ -287,14 +302,14 @@ impl<'a> Gate<'a> {
         let Some(limit) = limit.filter(|_| !self.context.region.is_for_tests) else {
             return Ok(());
         };
-        let key = Key {
+        let key = ThroughputLimitKey {
             table: record.number,
             index,
             side: self.side,
         };
         let estimate = estimate();
         let region = self.context.region;
-        let limits: &Limits = &region.limits;
+        let limits: &ThroughputLimiter = &region.limits;
         let name = &self.route.table.id;
         let passed = limits
             .admit(&region.calls, name, key, limit, estimate)
@@ -303,14 +318,14 @@ impl<'a> Gate<'a> {
             self.admitted.held.push((key, estimate));
             return Ok(());
         }
-        let metric = if self.side == Side::Read {
+        let metric = if self.side == ThroughputKind::Read {
             "ReadThrottleEvents"
         } else {
             "WriteThrottleEvents"
         };
         region
             .usage
-            .count(Of::Index(record.number, index), metric, 1.0);
+            .count(UsageSubject::Index(record.number, index), metric, 1.0);
         for by in self
             .admitted
             .contributors
@@ -319,22 +334,26 @@ impl<'a> Gate<'a> {
         {
             region.usage.hot_keys.count(by, true, UNIT);
         }
-        std::mem::take(&mut self.admitted).give_back(self.context);
+        std::mem::take(&mut self.admitted).refund(self.context);
         Err(refusal(record.billing, index))
     }
 }
 
-fn limit_of(billing: Billing, throughput: &Throughput, side: Side) -> Option<Limit> {
+fn limit_of(
+    billing: Billing,
+    throughput: &Throughput,
+    side: ThroughputKind,
+) -> Option<ThroughputLimit> {
     let (provisioned, max) = match side {
-        Side::Read => (throughput.read, throughput.on_demand_read_max),
-        Side::Write => (throughput.write, throughput.on_demand_write_max),
+        ThroughputKind::Read => (throughput.read, throughput.on_demand_read_max),
+        ThroughputKind::Write => (throughput.write, throughput.on_demand_write_max),
     };
     match billing {
-        Billing::Provisioned => Some(Limit {
+        Billing::Provisioned => Some(ThroughputLimit {
             rate: provisioned,
             burst_s: BURST_S,
         }),
-        Billing::PayPerRequest => max.map(|rate| Limit {
+        Billing::PayPerRequest => max.map(|rate| ThroughputLimit {
             rate,
             burst_s: ON_DEMAND_BURST_S,
         }),

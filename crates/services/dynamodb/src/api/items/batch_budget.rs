@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 
 use crate::model::{Billing, IndexNumber, PartitionNumber};
-use crate::routing::{Position, TableRoute};
+use crate::routing::{TableHashPosition, TableRoute};
 
 /// The most bytes of items in one response.
 const ANSWER_BYTES_MAX: u64 = 16 * 1024 * 1024;
@@ -13,14 +13,14 @@ const PARTITION_BYTES_MAX: u64 = 1024 * 1024;
 
 /// The bytes left in a `BatchGetItem` response, in total and per partition.
 #[derive(Debug)]
-pub(super) struct ResponseBudget {
+pub(super) struct BatchGetSizeBudget {
     whole: u64,
     partitions: HashMap<(PartitionNumber, u64), u64>,
 }
 
-impl ResponseBudget {
-    pub(super) fn new() -> ResponseBudget {
-        ResponseBudget {
+impl BatchGetSizeBudget {
+    pub(super) fn new() -> BatchGetSizeBudget {
+        BatchGetSizeBudget {
             whole: ANSWER_BYTES_MAX,
             partitions: HashMap::new(),
         }
@@ -28,7 +28,7 @@ impl ResponseBudget {
 
     /// Reserves space in a `BatchGetItem` response for an item, and returns whether it fits. Once one does not fit, later items of
     /// its partition, or all later items, are refused too. So items are returned in key order.
-    pub(super) fn take(&mut self, table: &TableRoute, to: &Position, bytes: u64) -> bool {
+    pub(super) fn take(&mut self, table: &TableRoute, to: &TableHashPosition, bytes: u64) -> bool {
         let partition = table.at(IndexNumber::TABLE, to.position);
         let number = partition.map_or(PartitionNumber::default(), |p| p.number);
         let share = (number, share(table.table.record.billing, to.position));

@@ -9,43 +9,42 @@ use tokio::task::JoinSet;
 
 use quorate_dynamo_lang::{Item, Projection};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::answer::{body, item_value};
-use crate::api::items::batch_budget::ResponseBudget;
-use crate::api::items::capacity::{Consumed, Report, Units};
+use crate::api::items::batch_budget::BatchGetSizeBudget;
+use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
 use crate::api::items::get::{freshness, projection};
-use crate::api::items::input::{BatchGetInput, KeysInput, read};
-use crate::api::items::source::check_paths;
-use crate::api::items::{admission, checks, target};
-use crate::messages::{Answer, Freshness, Op};
+use crate::api::items::input::{BatchGetInput, BatchGetKeysInput, read};
+use crate::api::items::read_source::check_paths;
+use crate::api::items::response::{body, item_value};
+use crate::api::items::{admission, table_lookup, validation};
+use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
 use crate::model::IndexNumber;
-use crate::routing::{Position, RouteError, TableRoute};
+use crate::routing::{RouteError, TableHashPosition, TableRoute};
 
 /// The most keys in one `BatchGetItem` request.
 const KEYS_MAX: usize = 100;
 
 /// The validated part of a `BatchGetItem` request that concerns one table.
-struct Part {
+struct BatchGetTableRequest {
     /// The table's name or ARN, exactly as in the request, since callers look up their items under it.
     name: String,
     route: Arc<TableRoute>,
     projection: Option<Projection>,
-    freshness: Freshness,
-    keys: Vec<(Item, Position)>,
-    input: KeysInput,
+    freshness: ReadConsistency,
+    keys: Vec<(Item, TableHashPosition)>,
+    input: BatchGetKeysInput,
 }
 
-/// The result of reading one key.
-type Fetched = Result<(Option<Item>, u64), RouteError>;
+type KeyReadResult = Result<(Option<Item>, u64), RouteError>;
 
 pub(crate) async fn batch_get_item(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
     let input: BatchGetInput = read(bytes)?;
-    checks::batch_get(&input)?;
-    let report = Report::of(input.return_consumed_capacity.as_deref());
+    validation::batch_get(&input)?;
+    let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let requested = input.request_items.unwrap_or_default();
     let count: usize = requested
         .values()
@@ -64,47 +63,51 @@ pub(crate) async fn batch_get_item(
     let mut responses = Map::new();
     let mut unprocessed = Map::new();
     let mut capacity = Vec::new();
-    let mut space = ResponseBudget::new();
+    let mut space = BatchGetSizeBudget::new();
     for (at, part) in parts.iter().enumerate() {
         let of_part = fetched.remove(&at).unwrap_or_default();
         let taken = take(part, of_part, &mut space)?;
         responses.insert(part.name.clone(), Value::Array(taken.items));
         if !taken.left.is_empty() {
-            unprocessed.insert(part.name.clone(), again(&part.input, taken.left));
+            unprocessed.insert(part.name.clone(), unprocessed_keys(&part.input, taken.left));
         }
         capacity.extend(taken.consumed.json(&part.name, report, None));
     }
     let mut answer = Map::new();
     answer.insert(String::from("Responses"), Value::Object(responses));
     answer.insert(String::from("UnprocessedKeys"), Value::Object(unprocessed));
-    if report != Report::None {
+    if report != CapacityDetailLevel::None {
         answer.insert(String::from("ConsumedCapacity"), Value::Array(capacity));
     }
     Ok(body(&answer))
 }
 
-fn part(context: &Context<'_>, text: &str, input: KeysInput) -> Result<Part, ApiError> {
-    let name = checks::table_name(context, Some(text))?;
+fn part(
+    context: &RequestContext<'_>,
+    text: &str,
+    input: BatchGetKeysInput,
+) -> Result<BatchGetTableRequest, ApiError> {
+    let name = validation::table_name(context, Some(text))?;
     let projection = projection(
         input.projection_expression.as_deref(),
         input.attributes_to_get.as_deref(),
         &input.expression_attribute_names,
     )?;
-    let table = target::table(context, name)?;
+    let table = table_lookup::table(context, name)?;
     let schema = table.table.record.schema();
     check_paths(
         &table.table.record,
         projection.iter().flat_map(Projection::paths),
     )?;
-    let mut keys: Vec<(Item, Position)> = Vec::new();
+    let mut keys: Vec<(Item, TableHashPosition)> = Vec::new();
     for key in input.keys.iter().flatten() {
         schema.check_key(&key.0)?;
         if keys.iter().any(|(earlier, _)| *earlier == key.0) {
             return Err(duplicates());
         }
-        keys.push((key.0.clone(), target::of_key(name, &schema, &key.0)?));
+        keys.push((key.0.clone(), table_lookup::of_key(name, &schema, &key.0)?));
     }
-    Ok(Part {
+    Ok(BatchGetTableRequest {
         name: text.to_owned(),
         route: table,
         projection,
@@ -121,16 +124,16 @@ pub(crate) fn duplicates() -> ApiError {
 
 /// Reads all keys concurrently. Returns the results by table, in the order of the keys.
 async fn fetch_all(
-    context: &Context<'_>,
-    parts: &[Part],
-) -> Result<BTreeMap<usize, Vec<Fetched>>, ApiError> {
+    context: &RequestContext<'_>,
+    parts: &[BatchGetTableRequest],
+) -> Result<BTreeMap<usize, Vec<KeyReadResult>>, ApiError> {
     let mut under_way = JoinSet::new();
     let mut refused = None;
-    let mut fetched: BTreeMap<usize, Vec<Fetched>> = BTreeMap::new();
+    let mut fetched: BTreeMap<usize, Vec<KeyReadResult>> = BTreeMap::new();
     for (at, part) in parts.iter().enumerate() {
         let waiting = || Err(RouteError::Unavailable(String::new()));
         fetched.insert(at, part.keys.iter().map(|_| waiting()).collect());
-        let strong = part.freshness == Freshness::Strong;
+        let strong = part.freshness == ReadConsistency::Strong;
         for (place, (key, to)) in part.keys.iter().enumerate() {
             let admitted =
                 admission::read(context, &part.route, IndexNumber::TABLE, strong, |name| {
@@ -148,7 +151,7 @@ async fn fetch_all(
             let calls = context.region.calls.clone();
             let to = to.clone();
             let freshness = part.freshness;
-            let op = Op::Get {
+            let op = PartitionOp::Get {
                 key: key.clone(),
                 projection: part.projection.clone(),
                 freshness,
@@ -167,12 +170,12 @@ async fn fetch_all(
         let (at, place, admitted, answer) =
             joined.map_err(|_| ApiError::internal("A read in the batch was interrupted"))?;
         let found = answer.map(|answer| match answer {
-            Answer::Item { item, bytes, .. } => (item, bytes),
+            PartitionResponse::Item { item, bytes, .. } => (item, bytes),
             _ => (None, 0),
         });
         if let Ok((_, bytes)) = &found {
-            let strong = parts[at].freshness == Freshness::Strong;
-            admitted.settle_read(context, Units::read(*bytes, strong));
+            let strong = parts[at].freshness == ReadConsistency::Strong;
+            admitted.settle_read(context, CapacityUnits::read(*bytes, strong));
         }
         if let Some(slot) = fetched.get_mut(&at).and_then(|part| part.get_mut(place)) {
             *slot = found;
@@ -183,19 +186,23 @@ async fn fetch_all(
 
 /// One table's part of a `BatchGetItem` response: its items, unprocessed keys and consumed capacity.
 #[derive(Default)]
-struct Taken {
+struct BatchGetTableResponse {
     items: Vec<Value>,
     left: Vec<Item>,
-    consumed: Consumed,
+    consumed: ConsumedCapacity,
 }
 
-fn take(part: &Part, fetched: Vec<Fetched>, space: &mut ResponseBudget) -> Result<Taken, ApiError> {
-    let mut taken = Taken::default();
+fn take(
+    part: &BatchGetTableRequest,
+    fetched: Vec<KeyReadResult>,
+    space: &mut BatchGetSizeBudget,
+) -> Result<BatchGetTableResponse, ApiError> {
+    let mut taken = BatchGetTableResponse::default();
     for ((key, to), found) in part.keys.iter().zip(fetched) {
         match found {
             Ok((item, bytes)) if space.take(&part.route, to, bytes) => {
-                let units = Units::read(bytes, part.freshness == Freshness::Strong);
-                taken.consumed.add(&Consumed::of_table(units));
+                let units = CapacityUnits::read(bytes, part.freshness == ReadConsistency::Strong);
+                taken.consumed.add(&ConsumedCapacity::of_table(units));
                 taken.items.extend(item.as_ref().map(item_value));
             }
             Ok(_) | Err(RouteError::Unavailable(_) | RouteError::Unknown(_)) => {
@@ -208,7 +215,7 @@ fn take(part: &Part, fetched: Vec<Fetched>, space: &mut ResponseBudget) -> Resul
 }
 
 /// A table's entry in `UnprocessedKeys`: its request, with the remaining keys.
-fn again(requested: &KeysInput, left: Vec<Item>) -> Value {
+fn unprocessed_keys(requested: &BatchGetKeysInput, left: Vec<Item>) -> Value {
     let mut part = Map::new();
     part.insert(String::from("Keys"), left.iter().map(item_value).collect());
     if let Some(consistent) = requested.consistent_read {

@@ -7,45 +7,45 @@ use tokio::task::JoinSet;
 use quorate_dynamo_lang::Item;
 use quorate_dynamo_store::WriteOp;
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::answer::{body, collection_metrics, item_value, refused_write};
 use crate::api::items::batch_get::duplicates;
-use crate::api::items::capacity::{Consumed, Report};
+use crate::api::items::consumed_capacity::{CapacityDetailLevel, ConsumedCapacity};
 use crate::api::items::input::{BatchWriteInput, WriteRequestInput, read};
+use crate::api::items::response::{body, collection_metrics, item_value, refused_write};
 use crate::api::items::write::{check_against, consumed};
-use crate::api::items::{admission, checks, target};
-use crate::messages::{Answer, NotWritten, Op};
-use crate::routing::{Position, RouteError};
+use crate::api::items::{admission, table_lookup, validation};
+use crate::messages::{PartitionOp, PartitionResponse, WriteRejection};
+use crate::routing::{RouteError, TableHashPosition};
 
 /// The most writes in one request.
 const WRITES_MAX: usize = 25;
 
 /// One validated put or delete of a batch.
-struct One {
+struct BatchWriteEntry {
     table: usize,
     key: Item,
-    to: Position,
+    to: TableHashPosition,
     write: WriteOp,
 }
 
 /// The state of a `BatchWriteItem` request for one of its tables.
-struct Part {
+struct BatchWriteTableState {
     /// The table's name or ARN, spelled exactly as in the `BatchWriteItem` request.
     name: String,
     route: std::sync::Arc<crate::routing::TableRoute>,
-    consumed: Consumed,
+    consumed: ConsumedCapacity,
     left: Vec<Value>,
     metrics: Vec<Value>,
 }
 
 pub(crate) async fn batch_write_item(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
     let input: BatchWriteInput = read(bytes)?;
-    checks::batch_write(&input)?;
-    let report = Report::of(input.return_consumed_capacity.as_deref());
+    validation::batch_write(&input)?;
+    let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let sized = input.return_item_collection_metrics.as_deref() == Some("SIZE");
     let requested = input.request_items.unwrap_or_default();
     let count: usize = requested.values().map(Vec::len).sum();
@@ -57,20 +57,22 @@ pub(crate) async fn batch_write_item(
     let mut parts = Vec::new();
     let mut writes = Vec::new();
     for (text, requests) in requested {
-        let name = checks::table_name(context, Some(&text))?.to_owned();
-        let route = target::table(context, &name)?;
+        let name = validation::table_name(context, Some(&text))?.to_owned();
+        let route = table_lookup::table(context, &name)?;
         for request in requests {
             let one = one(&route, &name, parts.len(), request)?;
-            let twice = |earlier: &One| earlier.to.table == one.to.table && earlier.key == one.key;
+            let twice = |earlier: &BatchWriteEntry| {
+                earlier.to.table == one.to.table && earlier.key == one.key
+            };
             if writes.iter().any(twice) {
                 return Err(duplicates());
             }
             writes.push(one);
         }
-        parts.push(Part {
+        parts.push(BatchWriteTableState {
             name: text,
             route,
-            consumed: Consumed::default(),
+            consumed: ConsumedCapacity::default(),
             left: Vec::new(),
             metrics: Vec::new(),
         });
@@ -84,7 +86,7 @@ fn one(
     name: &str,
     table: usize,
     request: WriteRequestInput,
-) -> Result<One, ApiError> {
+) -> Result<BatchWriteEntry, ApiError> {
     let schema = route.table.record.schema();
     let write = match (request.put_request, request.delete_request) {
         (Some(put), None) => WriteOp::Put {
@@ -104,8 +106,8 @@ fn one(
     };
     check_against(&route.table.record, &schema, &write)?;
     let key = schema.key_of(write.key());
-    let to = target::of_key(name, &schema, &key)?;
-    Ok(One {
+    let to = table_lookup::of_key(name, &schema, &key)?;
+    Ok(BatchWriteEntry {
         table,
         key,
         to,
@@ -114,9 +116,9 @@ fn one(
 }
 
 async fn write_all(
-    context: &Context<'_>,
-    parts: &mut [Part],
-    writes: Vec<One>,
+    context: &RequestContext<'_>,
+    parts: &mut [BatchWriteTableState],
+    writes: Vec<BatchWriteEntry>,
     sized: bool,
 ) -> Result<(), ApiError> {
     let mut under_way = JoinSet::new();
@@ -134,7 +136,7 @@ async fn write_all(
         };
         let calls = context.region.calls.clone();
         under_way.spawn(async move {
-            let op = Op::Write {
+            let op = PartitionOp::Write {
                 write: Box::new(one.write.clone()),
                 images: false,
             };
@@ -151,7 +153,7 @@ async fn write_all(
             joined.map_err(|_| ApiError::internal("A write in the batch was interrupted"))?;
         let part = &mut parts[one.table];
         match answer {
-            Ok(Answer::Wrote(answer)) => {
+            Ok(PartitionResponse::Wrote(answer)) => {
                 let record = &part.route.table.record;
                 let cost = consumed(record, &answer);
                 admitted.settle_write(context, record, &cost);
@@ -167,11 +169,13 @@ async fn write_all(
                 }
             }
             // The caller should retry the write, as after throttling.
-            Ok(Answer::NotWritten(NotWritten::Conflict | NotWritten::ReplicatedConflict))
+            Ok(PartitionResponse::NotWritten(
+                WriteRejection::Conflict | WriteRejection::ReplicatedConflict,
+            ))
             | Err(RouteError::Unavailable(_) | RouteError::Unknown(_)) => {
                 part.left.push(again(&one.write));
             }
-            Ok(Answer::NotWritten(e)) => return Err(refused_write(e, false)),
+            Ok(PartitionResponse::NotWritten(e)) => return Err(refused_write(e, false)),
             Ok(_) => {
                 return Err(RouteError::unexpected().into());
             }
@@ -188,7 +192,7 @@ fn again(write: &WriteOp) -> Value {
     }
 }
 
-fn answer(parts: Vec<Part>, report: Report, sized: bool) -> Vec<u8> {
+fn answer(parts: Vec<BatchWriteTableState>, report: CapacityDetailLevel, sized: bool) -> Vec<u8> {
     let mut unprocessed = Map::new();
     let mut metrics = Map::new();
     let mut capacity = Vec::new();
@@ -203,7 +207,7 @@ fn answer(parts: Vec<Part>, report: Report, sized: bool) -> Vec<u8> {
     }
     let mut answer = Map::new();
     answer.insert(String::from("UnprocessedItems"), Value::Object(unprocessed));
-    if report != Report::None {
+    if report != CapacityDetailLevel::None {
         answer.insert(String::from("ConsumedCapacity"), Value::Array(capacity));
     }
     if sized && !metrics.is_empty() {

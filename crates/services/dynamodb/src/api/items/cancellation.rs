@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use crate::api::error::ApiError;
 
 /// The cancellation reason of each action of a transaction; none for an action that did not fail.
-pub(crate) type Reasons = Vec<Option<ApiError>>;
+pub(crate) type CancellationReasons = Vec<Option<ApiError>>;
 
 /// `TransactionCanceledException` with these reasons, each a code and its other fields.
 pub(crate) fn cancelled_because(
@@ -27,7 +27,7 @@ pub(crate) fn cancelled_because(
 }
 
 /// Returns `TransactionCanceledException` if any action has a cancellation reason.
-pub(crate) fn cancel_for(reasons: &Reasons) -> Result<(), ApiError> {
+pub(crate) fn cancel_for(reasons: &CancellationReasons) -> Result<(), ApiError> {
     if reasons.iter().all(Option::is_none) {
         return Ok(());
     }

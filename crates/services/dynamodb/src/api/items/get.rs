@@ -5,43 +5,46 @@ use serde::Serialize;
 use serde_json::Value;
 
 use quorate_dynamo_lang::json::WireItem;
-use quorate_dynamo_lang::legacy::{ParameterUse, attributes_to_get, check_parameters};
+use quorate_dynamo_lang::legacy::{UsedRequestParameters, attributes_to_get, check_parameters};
 use quorate_dynamo_lang::{Item, Placeholders, Projection};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::answer::body;
-use crate::api::items::capacity::{Consumed, Report, Units};
-use crate::api::items::input::{GetInput, Names, read};
-use crate::api::items::source::check_paths;
-use crate::api::items::{admission, checks, target};
-use crate::messages::{Answer, Freshness, Op};
+use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
+use crate::api::items::input::{AttributeNamePlaceholders, GetInput, read};
+use crate::api::items::read_source::check_paths;
+use crate::api::items::response::body;
+use crate::api::items::{admission, table_lookup, validation};
+use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
 use crate::model::IndexNumber;
-use crate::routing::{Position, RouteError};
+use crate::routing::{RouteError, TableHashPosition};
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Output {
+struct GetItemOutput {
     #[serde(skip_serializing_if = "Option::is_none")]
     consumed_capacity: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     item: Option<WireItem>,
 }
 
-pub(crate) async fn get_item(context: &Context<'_>, bytes: &Bytes) -> Result<Vec<u8>, ApiError> {
+pub(crate) async fn get_item(
+    context: &RequestContext<'_>,
+    bytes: &Bytes,
+) -> Result<Vec<u8>, ApiError> {
     let input: GetInput = match context.call.decoded.take() {
         Some(input) => *input,
         None => read(bytes)?,
     };
-    checks::get(&input)?;
-    let name = checks::table_name(context, input.table_name.as_deref())?;
+    validation::get(&input)?;
+    let name = validation::table_name(context, input.table_name.as_deref())?;
     let projection = projection(
         input.projection_expression.as_deref(),
         input.attributes_to_get.as_deref(),
         &input.expression_attribute_names,
     )?;
     let key = input.key.unwrap_or_default().0;
-    let table = target::table(context, name)?;
+    let table = table_lookup::table(context, name)?;
     let schema = table.table.record.schema();
     schema.check_key(&key)?;
     check_paths(
@@ -49,52 +52,52 @@ pub(crate) async fn get_item(context: &Context<'_>, bytes: &Bytes) -> Result<Vec
         projection.iter().flat_map(Projection::paths),
     )?;
     let freshness = freshness(input.consistent_read);
-    let strong = freshness == Freshness::Strong;
+    let strong = freshness == ReadConsistency::Strong;
     let admitted = admission::read(context, &table, IndexNumber::TABLE, strong, |name| {
         key.get(name)
     })
     .await?;
     let found = fetch(
         context,
-        target::of_key(name, &schema, &key)?,
+        table_lookup::of_key(name, &schema, &key)?,
         key,
         projection,
         freshness,
     );
     let (item, size) = found.await?;
-    let units = Units::read(size, strong);
+    let units = CapacityUnits::read(size, strong);
     admitted.settle_read(context, units);
-    let report = Report::of(input.return_consumed_capacity.as_deref());
-    Ok(body(&Output {
-        consumed_capacity: Consumed::of_table(units).json(name, report, None),
+    let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
+    Ok(body(&GetItemOutput {
+        consumed_capacity: ConsumedCapacity::of_table(units).json(name, report, None),
         item: item.map(WireItem),
     }))
 }
 
 /// The read consistency level that the request parameter `ConsistentRead` selects.
-pub(crate) fn freshness(consistent: Option<bool>) -> Freshness {
+pub(crate) fn freshness(consistent: Option<bool>) -> ReadConsistency {
     if consistent == Some(true) {
-        Freshness::Strong
+        ReadConsistency::Strong
     } else {
-        Freshness::Eventual
+        ReadConsistency::Eventual
     }
 }
 
 /// Reads one item; returns it with its whole size.
 pub(crate) async fn fetch(
-    context: &Context<'_>,
-    to: Position,
+    context: &RequestContext<'_>,
+    to: TableHashPosition,
     key: Item,
     projection: Option<Projection>,
-    freshness: Freshness,
+    freshness: ReadConsistency,
 ) -> Result<(Option<Item>, u64), ApiError> {
-    let op = Op::Get {
+    let op = PartitionOp::Get {
         key,
         projection,
         freshness,
     };
     match context.region.calls.read(&to.into(), freshness, op).await? {
-        Answer::Item { item, bytes, .. } => Ok((item, bytes)),
+        PartitionResponse::Item { item, bytes, .. } => Ok((item, bytes)),
         _ => Err(RouteError::unexpected().into()),
     }
 }
@@ -103,7 +106,7 @@ pub(crate) async fn fetch(
 pub(crate) fn projection(
     expression: Option<&str>,
     attributes: Option<&[String]>,
-    names: &Names,
+    names: &AttributeNamePlaceholders,
 ) -> Result<Option<Projection>, ApiError> {
     let given = |name, given: bool| given.then_some(name);
     let older: Vec<&str> = given("AttributesToGet", attributes.is_some())
@@ -112,11 +115,11 @@ pub(crate) fn projection(
     let newer: Vec<&str> = given("ProjectionExpression", expression.is_some())
         .into_iter()
         .collect();
-    check_parameters(&ParameterUse {
+    check_parameters(&UsedRequestParameters {
         legacy: &older,
         expressions: &newer,
         names: names.is_some(),
-        ..ParameterUse::default()
+        ..UsedRequestParameters::default()
     })?;
     let mut placeholders = Placeholders::new(names.clone(), None)?;
     let projection = match (expression, attributes) {

@@ -11,7 +11,7 @@ use crate::api::error::ApiError;
 use crate::api::items::integer::integer;
 
 /// `ExpressionAttributeNames`.
-pub(crate) type Names = Option<BTreeMap<String, String>>;
+pub(crate) type AttributeNamePlaceholders = Option<BTreeMap<String, String>>;
 
 /// Deserializes a JSON request body.
 ///
@@ -28,7 +28,7 @@ pub(crate) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
         JsonError::Serialization(words) => ApiError::serialization(words),
         JsonError::Syntax(text) => match unknown_member(&text) {
             Some(name) => ApiError::not_offered(name),
-            None => ApiError::serialization(shape_words(&text)),
+            None => ApiError::serialization(type_error_message(&text)),
         },
     })
 }
@@ -41,7 +41,7 @@ fn unknown_member(text: &str) -> Option<&str> {
 }
 
 /// Translates serde's type error into AWS's message. Empty if the body is not JSON.
-fn shape_words(text: &str) -> String {
+fn type_error_message(text: &str) -> String {
     let message = text.strip_prefix("invalid type: ");
     let Some((found, expected)) = message.and_then(|message| message.split_once(", expected "))
     else {
@@ -117,7 +117,7 @@ pub(crate) struct WriteInput {
     pub(crate) conditional_operator: Option<String>,
     pub(crate) condition_expression: Option<String>,
     pub(crate) update_expression: Option<String>,
-    pub(crate) expression_attribute_names: Names,
+    pub(crate) expression_attribute_names: AttributeNamePlaceholders,
     pub(crate) expression_attribute_values: Option<WireValues>,
     pub(crate) return_values: Option<String>,
     pub(crate) return_consumed_capacity: Option<String>,
@@ -134,14 +134,14 @@ pub(crate) struct GetInput {
     pub(crate) attributes_to_get: Option<Vec<String>>,
     pub(crate) consistent_read: Option<bool>,
     pub(crate) projection_expression: Option<String>,
-    pub(crate) expression_attribute_names: Names,
+    pub(crate) expression_attribute_names: AttributeNamePlaceholders,
     pub(crate) return_consumed_capacity: Option<String>,
 }
 
 /// The request body of `Query` and `Scan`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(crate) struct SearchInput {
+pub(crate) struct QueryOrScanInput {
     pub(crate) table_name: Option<String>,
     pub(crate) index_name: Option<String>,
     pub(crate) select: Option<String>,
@@ -163,26 +163,26 @@ pub(crate) struct SearchInput {
     pub(crate) projection_expression: Option<String>,
     pub(crate) filter_expression: Option<String>,
     pub(crate) key_condition_expression: Option<String>,
-    pub(crate) expression_attribute_names: Names,
+    pub(crate) expression_attribute_names: AttributeNamePlaceholders,
     pub(crate) expression_attribute_values: Option<WireValues>,
 }
 
 /// One table's part of `BatchGetItem`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(crate) struct KeysInput {
+pub(crate) struct BatchGetKeysInput {
     pub(crate) keys: Option<Vec<WireItem>>,
     pub(crate) attributes_to_get: Option<Vec<String>>,
     pub(crate) consistent_read: Option<bool>,
     pub(crate) projection_expression: Option<String>,
-    pub(crate) expression_attribute_names: Names,
+    pub(crate) expression_attribute_names: AttributeNamePlaceholders,
 }
 
 /// The request body of `BatchGetItem`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct BatchGetInput {
-    pub(crate) request_items: Option<BTreeMap<String, KeysInput>>,
+    pub(crate) request_items: Option<BTreeMap<String, BatchGetKeysInput>>,
     pub(crate) return_consumed_capacity: Option<String>,
 }
 

@@ -7,9 +7,9 @@ use serde::de::{Deserializer, Visitor};
 /// Reads a number as AWS reads an integer of 32 bits: drops the fraction, and saturates. Captured by dynoxide (its changelog of
 /// 1.4.0); dynalite, too, rounds down.
 pub(crate) fn integer<'de, D: Deserializer<'de>>(from: D) -> Result<Option<i64>, D::Error> {
-    struct Integer;
+    struct IntegerVisitor;
 
-    impl Visitor<'_> for Integer {
+    impl Visitor<'_> for IntegerVisitor {
         type Value = i64;
 
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -34,9 +34,9 @@ pub(crate) fn integer<'de, D: Deserializer<'de>>(from: D) -> Result<Option<i64>,
         }
     }
 
-    struct Optional;
+    struct OptionalIntegerVisitor;
 
-    impl<'de> Visitor<'de> for Optional {
+    impl<'de> Visitor<'de> for OptionalIntegerVisitor {
         type Value = Option<i64>;
 
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -48,22 +48,22 @@ pub(crate) fn integer<'de, D: Deserializer<'de>>(from: D) -> Result<Option<i64>,
         }
 
         fn visit_some<D: Deserializer<'de>>(self, from: D) -> Result<Option<i64>, D::Error> {
-            from.deserialize_any(Integer).map(Some)
+            from.deserialize_any(IntegerVisitor).map(Some)
         }
     }
 
-    from.deserialize_option(Optional)
+    from.deserialize_option(OptionalIntegerVisitor)
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::api::items::input::{SearchInput, read};
+    use crate::api::items::input::{QueryOrScanInput, read};
 
     #[test]
     fn integers_have_32_bits_and_no_fraction() {
         let limit = |text: &str| {
             let body = format!("{{\"Limit\":{text}}}");
-            read::<SearchInput>(body.as_bytes()).map(|input| input.limit)
+            read::<QueryOrScanInput>(body.as_bytes()).map(|input| input.limit)
         };
         let largest = Some(i64::from(i32::MAX));
         for (text, expected) in [

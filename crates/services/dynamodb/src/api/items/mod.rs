@@ -1,38 +1,38 @@
 //! DynamoDB's API operations on items. They are parsed and validated here, and executed by the partitions.
 
 pub(crate) mod admission;
-pub(crate) mod answer;
 mod batch_budget;
 mod batch_get;
 mod batch_write;
 pub(crate) mod cancellation;
-pub(crate) mod capacity;
-mod checks;
-pub(crate) mod coordinator;
-pub(crate) mod fingerprint;
+pub(crate) mod consumed_capacity;
 pub(crate) mod get;
 pub(crate) mod input;
 pub(crate) mod integer;
-mod legacy;
+mod legacy_parameters;
 pub(crate) mod pages;
-pub(crate) mod search;
+pub(crate) mod query_and_scan;
+pub(crate) mod read_source;
+pub(crate) mod request_fingerprint;
+pub(crate) mod response;
 pub(crate) mod selection;
-pub(crate) mod source;
 pub(crate) mod start_key;
-pub(crate) mod target;
+pub(crate) mod table_lookup;
 pub(crate) mod transact_get;
 pub(crate) mod transact_write;
+pub(crate) mod transaction_coordinator;
+mod validation;
 pub(crate) mod write;
 
 use bytes::Bytes;
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 
 /// Runs the DynamoDB item operation with this name, such as `GetItem`. `None` if the name is not that of an item operation.
 pub(crate) async fn dispatch(
     operation: &str,
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     body: &Bytes,
 ) -> Option<Result<Vec<u8>, ApiError>> {
     Some(match operation {
@@ -40,8 +40,8 @@ pub(crate) async fn dispatch(
         "PutItem" => write::put_item(context, body).await,
         "DeleteItem" => write::delete_item(context, body).await,
         "UpdateItem" => write::update_item(context, body).await,
-        "Query" => search::query(context, body).await,
-        "Scan" => search::scan(context, body).await,
+        "Query" => query_and_scan::query(context, body).await,
+        "Scan" => query_and_scan::scan(context, body).await,
         "BatchGetItem" => batch_get::batch_get_item(context, body).await,
         "BatchWriteItem" => batch_write::batch_write_item(context, body).await,
         "TransactWriteItems" => transact_write::transact_write_items(context, body).await,

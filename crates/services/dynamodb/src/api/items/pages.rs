@@ -6,16 +6,16 @@ use tokio::time::Instant;
 
 use quorate_dynamo_lang::key_codec::hash_position;
 use quorate_dynamo_lang::{Condition, Item, KeyCondition, KeySchema};
-use quorate_dynamo_store::{IndexRef, Page, QueryPlan, ScanPlan, Wanted};
+use quorate_dynamo_store::{IndexRef, PageReadOptions, QueryPlan, ResultPage, ScanPlan};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::capacity::Units;
-use crate::api::items::selection::Selection;
-use crate::api::items::source::{Rows, Source};
-use crate::messages::{Answer, Freshness, Op};
+use crate::api::items::consumed_capacity::CapacityUnits;
+use crate::api::items::read_source::{QueryOrScanSource, TableOrIndexKind};
+use crate::api::items::selection::AttributeSelection;
+use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
 use crate::model::HashRange;
-use crate::routing::{Position, RouteError};
+use crate::routing::{RouteError, TableHashPosition};
 
 /// The maximum bytes that one page of a `Query` or `Scan` reads.
 pub(crate) const PAGE_BYTES_MAX: u64 = 1 << 20;
@@ -25,19 +25,19 @@ const MOVE_WAIT: Duration = Duration::from_secs(8);
 const MOVE_PAUSE: Duration = Duration::from_millis(10);
 
 /// Reads one result page of a `Query` or `Scan` from the partitions. Holds the request's parameters other than its keys.
-pub(crate) struct Pages<'a> {
-    pub(crate) context: &'a Context<'a>,
+pub(crate) struct ResultPageReader<'a> {
+    pub(crate) context: &'a RequestContext<'a>,
     pub(crate) name: &'a str,
-    pub(crate) source: &'a Source<'a>,
+    pub(crate) source: &'a QueryOrScanSource<'a>,
     pub(crate) filter: Option<Condition>,
-    pub(crate) selection: Selection,
-    pub(crate) freshness: Freshness,
+    pub(crate) selection: AttributeSelection,
+    pub(crate) freshness: ReadConsistency,
     pub(crate) limit: Option<u32>,
 }
 
 /// One page of a `Query`'s or `Scan`'s results, with its counts.
 #[derive(Debug, Default)]
-pub(crate) struct Searched {
+pub(crate) struct QueryOrScanPage {
     pub(crate) items: Vec<Item>,
     pub(crate) count: u64,
     pub(crate) scanned: u64,
@@ -48,16 +48,16 @@ pub(crate) struct Searched {
     pub(crate) last: Option<Item>,
 }
 
-impl Searched {
+impl QueryOrScanPage {
     /// The page's total read units, including items fetched from the base table. Only LSI reads fetch, so all units count against
     /// one throughput limit.
-    pub(crate) fn units(&self, strong: bool) -> Units {
-        let fetched = Units::whole(self.fetched_units);
+    pub(crate) fn units(&self, strong: bool) -> CapacityUnits {
+        let fetched = CapacityUnits::whole(self.fetched_units);
         let fetched = if strong { fetched } else { fetched.halved() };
-        Units::read(self.bytes, strong).plus(fetched)
+        CapacityUnits::read(self.bytes, strong).plus(fetched)
     }
 
-    fn add(&mut self, page: Page) {
+    fn add(&mut self, page: ResultPage) {
         self.items.extend(page.items);
         self.count += u64::from(page.count);
         self.scanned += u64::from(page.scanned_count);
@@ -67,14 +67,14 @@ impl Searched {
     }
 }
 
-impl Pages<'_> {
+impl ResultPageReader<'_> {
     /// Queries one page of the rows that have one partition key.
     pub(crate) async fn query(
         &self,
         condition: KeyCondition,
         forward: bool,
         start: Option<Item>,
-    ) -> Result<Searched, ApiError> {
+    ) -> Result<QueryOrScanPage, ApiError> {
         let hash: Item = condition.hash.iter().cloned().collect();
         let position = position_of(&self.source.keys, &hash)?;
         let plan = QueryPlan {
@@ -84,11 +84,11 @@ impl Pages<'_> {
             start,
             wanted: self.wanted(self.limit, PAGE_BYTES_MAX),
         };
-        let op = Op::Query {
+        let op = PartitionOp::Query {
             plan,
             freshness: self.freshness,
         };
-        let mut searched = Searched::default();
+        let mut searched = QueryOrScanPage::default();
         searched.add(page(self.ask(position, op).await?)?);
         Ok(searched)
     }
@@ -98,8 +98,8 @@ impl Pages<'_> {
         &self,
         segment: HashRange,
         start: Option<Item>,
-    ) -> Result<Searched, ApiError> {
-        let mut searched = Searched::default();
+    ) -> Result<QueryOrScanPage, ApiError> {
+        let mut searched = QueryOrScanPage::default();
         let mut start = start;
         let mut from = match &start {
             Some(start) => position_of(&self.source.keys, start)?,
@@ -120,7 +120,7 @@ impl Pages<'_> {
                 start: start.clone(),
                 wanted: self.wanted(limit, space),
             };
-            let op = Op::Scan {
+            let op = PartitionOp::Scan {
                 plan,
                 freshness: self.freshness,
             };
@@ -149,8 +149,8 @@ impl Pages<'_> {
         Ok(route.ok_or_else(ApiError::no_table)?.range.last)
     }
 
-    async fn ask(&self, position: u64, op: Op) -> Result<Answer, RouteError> {
-        let to = Position {
+    async fn ask(&self, position: u64, op: PartitionOp) -> Result<PartitionResponse, RouteError> {
+        let to = TableHashPosition {
             table: self.name.to_owned(),
             index: self.source.partitions_of(),
             position,
@@ -161,13 +161,13 @@ impl Pages<'_> {
 
     fn index(&self) -> IndexRef {
         match self.source.rows {
-            Rows::Local { number, .. } => IndexRef::Local(number.0),
-            Rows::Table | Rows::Global { .. } => IndexRef::Table,
+            TableOrIndexKind::Local { number, .. } => IndexRef::Local(number.0),
+            TableOrIndexKind::Table | TableOrIndexKind::Global { .. } => IndexRef::Table,
         }
     }
 
-    fn wanted(&self, limit: Option<u32>, bytes_max: u64) -> Wanted {
-        Wanted {
+    fn wanted(&self, limit: Option<u32>, bytes_max: u64) -> PageReadOptions {
+        PageReadOptions {
             limit,
             bytes_max: Some(bytes_max),
             filter: self.filter.clone(),
@@ -178,9 +178,9 @@ impl Pages<'_> {
     }
 }
 
-fn page(answer: Answer) -> Result<Page, ApiError> {
+fn page(answer: PartitionResponse) -> Result<ResultPage, ApiError> {
     match answer {
-        Answer::Page(page) => Ok(page),
+        PartitionResponse::Page(page) => Ok(page),
         _ => Err(RouteError::unexpected().into()),
     }
 }

@@ -3,13 +3,13 @@
 use quorate_dynamo_lang::Projection as Paths;
 
 use crate::api::error::ApiError;
-use crate::api::items::input::SearchInput;
-use crate::api::items::source::{Rows, Source};
+use crate::api::items::input::QueryOrScanInput;
+use crate::api::items::read_source::{QueryOrScanSource, TableOrIndexKind};
 use crate::model::Projection;
 
 /// The attributes that a query or scan returns.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Selection {
+pub(crate) struct AttributeSelection {
     /// Whether the request returns only a count of items (`Select=COUNT`).
     pub(crate) counts_only: bool,
     /// The attribute paths to return; none for all attributes of the row.
@@ -20,10 +20,10 @@ pub(crate) struct Selection {
 
 /// Validates `Select` against the projection and the index, and resolves which attributes to return.
 pub(crate) fn selection(
-    input: &SearchInput,
-    source: &Source<'_>,
+    input: &QueryOrScanInput,
+    source: &QueryOrScanSource<'_>,
     paths: Option<Paths>,
-) -> Result<Selection, ApiError> {
+) -> Result<AttributeSelection, ApiError> {
     let select = input.select.as_deref();
     let parameter = if input.projection_expression.is_some() {
         "ProjectionExpression"
@@ -46,7 +46,7 @@ pub(crate) fn selection(
                 "Must specify the AttributesToGet or ProjectionExpression when choosing to get SPECIFIC_ATTRIBUTES",
             ));
         }
-        (Some("ALL_PROJECTED_ATTRIBUTES"), None) if source.rows == Rows::Table => {
+        (Some("ALL_PROJECTED_ATTRIBUTES"), None) if source.rows == TableOrIndexKind::Table => {
             return Err(ApiError::validation(
                 "One or more parameter values were invalid: ALL_PROJECTED_ATTRIBUTES can be used only when Querying \
                  using an IndexName",
@@ -61,23 +61,23 @@ pub(crate) fn selection(
 /// requested `paths`.
 pub(crate) fn select_of(
     select: Option<&str>,
-    source: &Source<'_>,
+    source: &QueryOrScanSource<'_>,
     paths: Option<Paths>,
-) -> Result<Selection, ApiError> {
-    let mut selection = Selection {
+) -> Result<AttributeSelection, ApiError> {
+    let mut selection = AttributeSelection {
         counts_only: select == Some("COUNT"),
         paths,
         fetches: false,
     };
     match source.rows {
-        Rows::Table => {}
-        Rows::Local { projection, .. } => {
+        TableOrIndexKind::Table => {}
+        TableOrIndexKind::Local { projection, .. } => {
             selection.fetches = match &selection.paths {
                 Some(paths) => first_missing(source, projection, paths).is_some(),
                 None => select == Some("ALL_ATTRIBUTES") && *projection != Projection::All,
             };
         }
-        Rows::Global {
+        TableOrIndexKind::Global {
             name, projection, ..
         } => refuse_missing(source, name, projection, &selection, select)?,
     }
@@ -85,10 +85,10 @@ pub(crate) fn select_of(
 }
 
 fn refuse_missing(
-    source: &Source<'_>,
+    source: &QueryOrScanSource<'_>,
     name: &str,
     projection: &Projection,
-    selection: &Selection,
+    selection: &AttributeSelection,
     select: Option<&str>,
 ) -> Result<(), ApiError> {
     if select == Some("ALL_ATTRIBUTES") && *projection != Projection::All {
@@ -108,7 +108,7 @@ fn refuse_missing(
 
 /// The first requested attribute that the index does not project.
 fn first_missing<'p>(
-    source: &Source<'_>,
+    source: &QueryOrScanSource<'_>,
     projection: &Projection,
     paths: &'p Paths,
 ) -> Option<&'p str> {
@@ -118,7 +118,7 @@ fn first_missing<'p>(
 }
 
 /// Whether the rows of an index with this projection hold the attribute.
-pub(crate) fn holds(source: &Source<'_>, projection: &Projection, name: &str) -> bool {
+pub(crate) fn holds(source: &QueryOrScanSource<'_>, projection: &Projection, name: &str) -> bool {
     let projected = match projection {
         Projection::All => true,
         Projection::KeysOnly => false,

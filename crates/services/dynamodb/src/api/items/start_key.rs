@@ -4,7 +4,7 @@ use quorate_dynamo_lang::key_codec::hash_position;
 use quorate_dynamo_lang::{AttributeValue, Item, KeyCondition, SortCondition};
 
 use crate::api::error::ApiError;
-use crate::api::items::source::{Rows, Source};
+use crate::api::items::read_source::{QueryOrScanSource, TableOrIndexKind};
 use crate::model::HashRange;
 
 fn invalid() -> ApiError {
@@ -12,7 +12,7 @@ fn invalid() -> ApiError {
 }
 
 /// Checks that the start key has the attributes of the rows' keys and of the table's, each of its type, and no other.
-pub(crate) fn check(source: &Source<'_>, start: Option<&Item>) -> Result<(), ApiError> {
+pub(crate) fn check(source: &QueryOrScanSource<'_>, start: Option<&Item>) -> Result<(), ApiError> {
     let Some(start) = start else {
         return Ok(());
     };
@@ -24,7 +24,7 @@ pub(crate) fn check(source: &Source<'_>, start: Option<&Item>) -> Result<(), Api
         .collect();
     if start.len() != wanted.len() {
         return Err(match source.rows {
-            Rows::Table => ApiError::validation(
+            TableOrIndexKind::Table => ApiError::validation(
                 "The provided starting key is invalid: The provided key element does not match the schema",
             ),
             _ => invalid(),
@@ -42,7 +42,7 @@ pub(crate) fn check(source: &Source<'_>, start: Option<&Item>) -> Result<(), Api
 
 /// Checks that the start key satisfies the query's key condition.
 pub(crate) fn check_within(
-    source: &Source<'_>,
+    source: &QueryOrScanSource<'_>,
     condition: &KeyCondition,
     start: Option<&Item>,
 ) -> Result<(), ApiError> {
@@ -72,7 +72,7 @@ pub(crate) fn check_within(
 
 /// Checks that the start key lies in the scan's segment.
 pub(crate) fn check_segment(
-    source: &Source<'_>,
+    source: &QueryOrScanSource<'_>,
     segment: HashRange,
     start: Option<&Item>,
 ) -> Result<(), ApiError> {

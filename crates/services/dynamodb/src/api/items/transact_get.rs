@@ -14,18 +14,20 @@ use tokio::task::JoinSet;
 use quorate_dynamo_lang::json::WireItem;
 use quorate_dynamo_lang::{Item, KeySchema, Projection};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::answer::body;
 use crate::api::items::cancellation::{cancel_for, cancelled_because};
-use crate::api::items::capacity::{Consumed, Report, Side, Units};
+use crate::api::items::consumed_capacity::{
+    CapacityDetailLevel, CapacityKind, CapacityUnits, ConsumedCapacity,
+};
 use crate::api::items::get::projection;
 use crate::api::items::input::{GetInput, TransactGetInput, TransactGetItemInput, read};
-use crate::api::items::source::check_paths;
-use crate::api::items::{admission, checks, target};
-use crate::messages::{Answer, Freshness, Op};
+use crate::api::items::read_source::check_paths;
+use crate::api::items::response::body;
+use crate::api::items::{admission, table_lookup, validation};
+use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency};
 use crate::model::IndexNumber;
-use crate::routing::{Position, RouteError};
+use crate::routing::{RouteError, TableHashPosition};
 
 /// The most times that `TransactGetItems` reads its items. It needs two equal reads in a row, and retries when an item changed in
 /// between.
@@ -37,75 +39,76 @@ const ANSWER_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Output {
+struct TransactGetOutput {
     #[serde(skip_serializing_if = "Option::is_none")]
     consumed_capacity: Option<Vec<Value>>,
-    responses: Vec<Response>,
+    responses: Vec<TransactGetItemResponse>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Response {
+struct TransactGetItemResponse {
     #[serde(skip_serializing_if = "Option::is_none")]
     item: Option<WireItem>,
 }
 
 /// One item that a `TransactGetItems` request asks for.
 #[derive(Debug, Clone)]
-pub(crate) struct Wanted {
-    pub(crate) position: Position,
+pub(crate) struct PlannedTransactGet {
+    pub(crate) position: TableHashPosition,
     pub(crate) key: Item,
     pub(crate) projection: Option<Projection>,
 }
 
 /// One item that `TransactGetItems` has read, with its size and version.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Found {
+pub(crate) struct VersionedItem {
     pub(crate) item: Option<Item>,
     pub(crate) bytes: u64,
     version: u64,
 }
 
 pub(crate) async fn transact_get_items(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
     let input: TransactGetInput = read(bytes)?;
-    checks::transact_get(&input)?;
-    let report = Report::of(input.return_consumed_capacity.as_deref());
+    validation::transact_get(&input)?;
+    let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let wanted = plan(context, input.transact_items.unwrap_or_default())?;
     check_distinct(&wanted)?;
     let found = snapshot(context, &wanted).await?;
-    let mut by_table: BTreeMap<&str, Consumed> = BTreeMap::new();
+    let mut by_table: BTreeMap<&str, ConsumedCapacity> = BTreeMap::new();
     for (one, found) in wanted.iter().zip(&found) {
-        let cost = Consumed::of_table(Units::read(found.bytes, true)).doubled();
+        let cost = ConsumedCapacity::of_table(CapacityUnits::read(found.bytes, true)).doubled();
         by_table.entry(&one.position.table).or_default().add(&cost);
     }
     let consumed = by_table
         .into_iter()
-        .filter_map(|(name, consumed)| consumed.json(name, report, Some(Side::Read)))
+        .filter_map(|(name, consumed)| consumed.json(name, report, Some(CapacityKind::Read)))
         .collect();
     let responses = wanted.iter().zip(&found).map(|(one, found)| {
         let item = found.item.as_ref().map(|item| match &one.projection {
             Some(projection) => projection.project(item),
             None => item.clone(),
         });
-        Response {
+        TransactGetItemResponse {
             // Omit an item whose projection is empty. GetItem, in contrast, returns an empty item.
             item: item.filter(|item| !item.is_empty()).map(WireItem),
         }
     });
-    Ok(body(&Output {
-        consumed_capacity: (report != Report::None).then_some(consumed),
+    Ok(body(&TransactGetOutput {
+        consumed_capacity: (report != CapacityDetailLevel::None).then_some(consumed),
         responses: responses.collect(),
     }))
 }
 
 /// Checks that no item is requested twice.
-pub(crate) fn check_distinct(wanted: &[Wanted]) -> Result<(), ApiError> {
+pub(crate) fn check_distinct(wanted: &[PlannedTransactGet]) -> Result<(), ApiError> {
     for (at, one) in wanted.iter().enumerate() {
-        let same =
-            |other: &Wanted| other.position.table == one.position.table && other.key == one.key;
+        let same = |other: &PlannedTransactGet| {
+            other.position.table == one.position.table && other.key == one.key
+        };
         if wanted[..at].iter().any(same) {
             return Err(ApiError::validation(
                 "Transaction request cannot include multiple operations on one item",
@@ -117,7 +120,10 @@ pub(crate) fn check_distinct(wanted: &[Wanted]) -> Result<(), ApiError> {
 
 /// Plans the reads of a `TransactGetItems` request. It validates in AWS's order: expressions, then tables, then empty key
 /// attributes. A key that does not match its table's schema cancels the transaction.
-fn plan(context: &Context<'_>, items: Vec<TransactGetItemInput>) -> Result<Vec<Wanted>, ApiError> {
+fn plan(
+    context: &RequestContext<'_>,
+    items: Vec<TransactGetItemInput>,
+) -> Result<Vec<PlannedTransactGet>, ApiError> {
     let gets: Vec<GetInput> = items.into_iter().flat_map(|item| item.get).collect();
     let mut requested = Vec::with_capacity(gets.len());
     for get in &gets {
@@ -126,13 +132,13 @@ fn plan(context: &Context<'_>, items: Vec<TransactGetItemInput>) -> Result<Vec<W
             None,
             &get.expression_attribute_names,
         )?;
-        let name = checks::table_name(context, get.table_name.as_deref())?;
+        let name = validation::table_name(context, get.table_name.as_deref())?;
         requested.push((name, projection));
     }
     let schemas = requested
         .iter()
         .map(|(name, projection)| {
-            let table = target::table(context, name)?;
+            let table = table_lookup::table(context, name)?;
             check_paths(
                 &table.table.record,
                 projection.iter().flat_map(Projection::paths),
@@ -150,8 +156,8 @@ fn plan(context: &Context<'_>, items: Vec<TransactGetItemInput>) -> Result<Vec<W
     cancel_for(&reasons.collect())?;
     let mut wanted = Vec::with_capacity(keys.len());
     for (((name, projection), schema), key) in requested.into_iter().zip(&schemas).zip(keys) {
-        wanted.push(Wanted {
-            position: target::of_key(name, schema, &key)?,
+        wanted.push(PlannedTransactGet {
+            position: table_lookup::of_key(name, schema, &key)?,
             key,
             projection,
         });
@@ -164,11 +170,11 @@ fn plan(context: &Context<'_>, items: Vec<TransactGetItemInput>) -> Result<Vec<W
 /// # Errors
 /// `TransactionCanceledException` when they keep changing.
 pub(crate) async fn snapshot(
-    context: &Context<'_>,
-    wanted: &[Wanted],
-) -> Result<Vec<Found>, ApiError> {
+    context: &RequestContext<'_>,
+    wanted: &[PlannedTransactGet],
+) -> Result<Vec<VersionedItem>, ApiError> {
     let tables = wanted.iter();
-    let tables = tables.map(|one| target::table(context, &one.position.table));
+    let tables = tables.map(|one| table_lookup::table(context, &one.position.table));
     let tables = tables.collect::<Result<Vec<_>, _>>()?;
     let requested = (0..wanted.len()).map(|at| {
         admission::read(
@@ -182,13 +188,16 @@ pub(crate) async fn snapshot(
     let admitted = admission::all(context, requested).await?;
     let found = unchanged(context, wanted).await?;
     for (admitted, found) in admitted.into_iter().zip(&found) {
-        let units = Units::read(found.bytes, true);
+        let units = CapacityUnits::read(found.bytes, true);
         admitted.settle_read(context, units.plus(units));
     }
     Ok(found)
 }
 
-async fn unchanged(context: &Context<'_>, wanted: &[Wanted]) -> Result<Vec<Found>, ApiError> {
+async fn unchanged(
+    context: &RequestContext<'_>,
+    wanted: &[PlannedTransactGet],
+) -> Result<Vec<VersionedItem>, ApiError> {
     let mut before = read_all(context, wanted).await?;
     for _ in 1..ROUNDS_MAX {
         let after = read_all(context, wanted).await?;
@@ -221,23 +230,26 @@ async fn unchanged(context: &Context<'_>, wanted: &[Wanted]) -> Result<Vec<Found
     Err(cancelled_because(reasons))
 }
 
-async fn read_all(context: &Context<'_>, wanted: &[Wanted]) -> Result<Vec<Found>, ApiError> {
+async fn read_all(
+    context: &RequestContext<'_>,
+    wanted: &[PlannedTransactGet],
+) -> Result<Vec<VersionedItem>, ApiError> {
     let mut under_way = JoinSet::new();
     for (place, one) in wanted.iter().enumerate() {
         let calls = context.region.calls.clone();
         let to = one.position.clone().into();
-        let op = Op::Get {
+        let op = PartitionOp::Get {
             key: one.key.clone(),
             projection: None,
-            freshness: Freshness::Strong,
+            freshness: ReadConsistency::Strong,
         };
-        under_way.spawn(async move { (place, calls.read(&to, Freshness::Strong, op).await) });
+        under_way.spawn(async move { (place, calls.read(&to, ReadConsistency::Strong, op).await) });
     }
-    let mut found: Vec<Option<Found>> = vec![None; wanted.len()];
+    let mut found: Vec<Option<VersionedItem>> = vec![None; wanted.len()];
     while let Some(joined) = under_way.join_next().await {
         let (place, answer) =
             joined.map_err(|_| ApiError::internal("A read in the transaction was interrupted"))?;
-        let Answer::Item {
+        let PartitionResponse::Item {
             item,
             bytes,
             version,
@@ -245,12 +257,12 @@ async fn read_all(context: &Context<'_>, wanted: &[Wanted]) -> Result<Vec<Found>
         else {
             return Err(RouteError::unexpected().into());
         };
-        found[place] = Some(Found {
+        found[place] = Some(VersionedItem {
             item,
             bytes,
             version,
         });
     }
-    let all: Option<Vec<Found>> = found.into_iter().collect();
+    let all: Option<Vec<VersionedItem>> = found.into_iter().collect();
     all.ok_or_else(|| ApiError::internal("A read of the transaction has no answer"))
 }

@@ -14,22 +14,24 @@ use quorate_control::{CatalogError, Txn};
 use quorate_dynamo_lang::{Item, item_bytes};
 use quorate_dynamo_store::{WriteAnswer, WriteOp};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::admission::{self, Admitted};
-use crate::api::items::answer::{body, collection_metrics};
-use crate::api::items::cancellation::{Reasons, cancel_for};
-use crate::api::items::capacity::{Consumed, Report, Side, Units};
-use crate::api::items::coordinator::{self, Action};
-use crate::api::items::fingerprint::request_token;
+use crate::api::items::admission::{self, CapacityReservation};
+use crate::api::items::cancellation::{CancellationReasons, cancel_for};
+use crate::api::items::consumed_capacity::{
+    CapacityDetailLevel, CapacityKind, CapacityUnits, ConsumedCapacity,
+};
 use crate::api::items::get;
 use crate::api::items::input::{TransactWriteInput, TransactWriteItemInput, WriteInput, read};
-use crate::api::items::write::{Verb, check_against, check_values, consumed, write_op};
-use crate::api::items::{checks, target};
-use crate::ledger::{self, RequestToken};
-use crate::messages::Freshness;
+use crate::api::items::request_fingerprint::request_token;
+use crate::api::items::response::{body, collection_metrics};
+use crate::api::items::transaction_coordinator::{self, TransactionAction};
+use crate::api::items::write::{ItemWriteKind, check_against, check_values, consumed, write_op};
+use crate::api::items::{table_lookup, validation};
+use crate::messages::ReadConsistency;
 use crate::model::{IdCounter, TableRecord, TableStatus};
 use crate::routing::TableRoute;
+use crate::transaction_ledger::{self, RequestToken};
 
 /// The most actions in one request.
 pub(crate) const ACTIONS_MAX: usize = 100;
@@ -42,7 +44,7 @@ const LEDGER_POLL: Duration = Duration::from_millis(10);
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Output {
+struct TransactWriteOutput {
     #[serde(skip_serializing_if = "Option::is_none")]
     consumed_capacity: Option<Vec<Value>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -50,19 +52,19 @@ struct Output {
 }
 
 /// One action of a `TransactWriteItems` request, with its table.
-pub(crate) struct Planned {
+pub(crate) struct PlannedTransactWrite {
     pub(crate) table: Arc<TableRoute>,
     pub(crate) key: Item,
-    pub(crate) action: Action,
+    pub(crate) action: TransactionAction,
 }
 
 pub(crate) async fn transact_write_items(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
     let input: TransactWriteInput = read(bytes)?;
-    checks::transact_write(&input)?;
-    let report = Report::of(input.return_consumed_capacity.as_deref());
+    validation::transact_write(&input)?;
+    let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let sized = input.return_item_collection_metrics.as_deref() == Some("SIZE");
     let planned = plan(context, input.transact_items.unwrap_or_default())?;
     check_together(&planned)?;
@@ -78,37 +80,37 @@ pub(crate) async fn transact_write_items(
 }
 
 /// The result of an executed transaction.
-pub(crate) struct Executed {
+pub(crate) struct TransactionResult {
     pub(crate) answers: Vec<WriteAnswer>,
     /// Whether the idempotency token had already been used: then nothing was written, and the sizes are those of the stored
     /// items.
     repeated: bool,
 }
 
-impl Executed {
+impl TransactionResult {
     /// The capacity that an action consumed. An idempotent replay costs a read of its item. Source: `ClientRequestToken` in the
     /// reference of TransactWriteItems.
-    pub(crate) fn cost(&self, record: &TableRecord, answer: &WriteAnswer) -> Consumed {
+    pub(crate) fn cost(&self, record: &TableRecord, answer: &WriteAnswer) -> ConsumedCapacity {
         if self.repeated {
-            Consumed::of_table(Units::read(answer.new_bytes as u64, true)).doubled()
+            ConsumedCapacity::of_table(CapacityUnits::read(answer.new_bytes as u64, true)).doubled()
         } else {
             consumed(record, answer).doubled()
         }
     }
 
     /// The kind of capacity that the transaction consumed: read units for an idempotent replay, and otherwise write units.
-    pub(crate) fn side(&self) -> Side {
+    pub(crate) fn side(&self) -> CapacityKind {
         if self.repeated {
-            Side::Read
+            CapacityKind::Read
         } else {
-            Side::Write
+            CapacityKind::Write
         }
     }
 }
 
-impl From<Vec<WriteAnswer>> for Executed {
-    fn from(answers: Vec<WriteAnswer>) -> Executed {
-        Executed {
+impl From<Vec<WriteAnswer>> for TransactionResult {
+    fn from(answers: Vec<WriteAnswer>) -> TransactionResult {
+        TransactionResult {
             answers,
             repeated: false,
         }
@@ -117,9 +119,9 @@ impl From<Vec<WriteAnswer>> for Executed {
 
 /// Reserves capacity for all of a transaction's actions under the throughput limits, or for none.
 pub(crate) async fn admit(
-    context: &Context<'_>,
-    planned: &[Planned],
-) -> Result<Vec<Admitted>, ApiError> {
+    context: &RequestContext<'_>,
+    planned: &[PlannedTransactWrite],
+) -> Result<Vec<CapacityReservation>, ApiError> {
     let requested = planned.iter();
     let requested = requested.map(|one| admission::write(context, &one.table, &one.action.write));
     admission::all(context, requested).await
@@ -130,26 +132,26 @@ pub(crate) async fn admit(
 /// # Errors
 /// Also `IdempotentParameterMismatchException` and `TransactionInProgressException`.
 pub(crate) async fn execute(
-    context: &Context<'_>,
-    planned: &[Planned],
+    context: &RequestContext<'_>,
+    planned: &[PlannedTransactWrite],
     token: Option<&RequestToken>,
-) -> Result<Executed, ApiError> {
+) -> Result<TransactionResult, ApiError> {
     ensure_ledger(context).await?;
-    let mut actions: Vec<Action> = planned.iter().map(|p| p.action.clone()).collect();
+    let mut actions: Vec<TransactionAction> = planned.iter().map(|p| p.action.clone()).collect();
     let Some(token) = token else {
-        let answers = coordinator::write(context, &actions).await?;
+        let answers = transaction_coordinator::write(context, &actions).await?;
         return Ok(answers.into());
     };
     if let Some(earlier) = used(context, token).await? {
         return repeated(context, planned, &earlier, token).await;
     }
     let now_s = UnixMillis::now().0 / 1_000;
-    actions.push(Action {
-        position: ledger::position(&ledger::token_id(&token.token)),
-        write: ledger::use_token(token, now_s),
+    actions.push(TransactionAction {
+        position: transaction_ledger::position(&transaction_ledger::token_id(&token.token)),
+        write: transaction_ledger::use_token(token, now_s),
         show_old: false,
     });
-    match coordinator::write(context, &actions).await {
+    match transaction_coordinator::write(context, &actions).await {
         Ok(mut answers) => {
             answers.truncate(planned.len());
             Ok(answers.into())
@@ -163,11 +165,11 @@ pub(crate) async fn execute(
 
 /// Handles a cancellation, whose cause may be a duplicate request that holds or has used the same token.
 async fn settle_cancelled(
-    context: &Context<'_>,
-    planned: &[Planned],
+    context: &RequestContext<'_>,
+    planned: &[PlannedTransactWrite],
     token: &RequestToken,
     e: ApiError,
-) -> Result<Executed, ApiError> {
+) -> Result<TransactionResult, ApiError> {
     let codes: Vec<String> = e.members["CancellationReasons"]
         .as_array()
         .into_iter()
@@ -207,25 +209,35 @@ fn without_token(mut e: ApiError) -> ApiError {
 }
 
 /// The stored record of an idempotency token, if it was used and has not expired.
-async fn used(context: &Context<'_>, token: &RequestToken) -> Result<Option<Item>, ApiError> {
-    let id = ledger::token_id(&token.token);
-    let to = ledger::position(&id);
-    let (item, _) = get::fetch(context, to, ledger::key(&id), None, Freshness::Strong).await?;
+async fn used(
+    context: &RequestContext<'_>,
+    token: &RequestToken,
+) -> Result<Option<Item>, ApiError> {
+    let id = transaction_ledger::token_id(&token.token);
+    let to = transaction_ledger::position(&id);
+    let (item, _) = get::fetch(
+        context,
+        to,
+        transaction_ledger::key(&id),
+        None,
+        ReadConsistency::Strong,
+    )
+    .await?;
     let now_s = UnixMillis::now().0 / 1_000;
-    Ok(item.filter(|item| !ledger::has_expired(item, now_s)))
+    Ok(item.filter(|item| !transaction_ledger::has_expired(item, now_s)))
 }
 
 /// Answers the idempotent replay of a transaction. Fails if its token was used for a different request.
 async fn repeated(
-    context: &Context<'_>,
-    planned: &[Planned],
+    context: &RequestContext<'_>,
+    planned: &[PlannedTransactWrite],
     earlier: &Item,
     token: &RequestToken,
-) -> Result<Executed, ApiError> {
+) -> Result<TransactionResult, ApiError> {
     if token.was_used_for(earlier) {
         let reads = planned.iter().map(|one| {
             let to = one.action.position.clone();
-            get::fetch(context, to, one.key.clone(), None, Freshness::Strong)
+            get::fetch(context, to, one.key.clone(), None, ReadConsistency::Strong)
         });
         let mut answers = Vec::with_capacity(planned.len());
         for read in reads {
@@ -235,7 +247,7 @@ async fn repeated(
                 ..WriteAnswer::default()
             });
         }
-        return Ok(Executed {
+        return Ok(TransactionResult {
             answers,
             repeated: true,
         });
@@ -248,21 +260,21 @@ async fn repeated(
 }
 
 /// An action as it was sent, with its expressions parsed.
-struct ParsedAction<'t> {
+struct ParsedTransactAction<'t> {
     table: &'t str,
     write: WriteOp,
     show_old: bool,
 }
 
 fn parse<'t>(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     table: Option<&'t str>,
-    verb: Verb,
+    verb: ItemWriteKind,
     input: WriteInput,
-) -> Result<ParsedAction<'t>, ApiError> {
+) -> Result<ParsedTransactAction<'t>, ApiError> {
     let show_old = input.return_values_on_condition_check_failure.as_deref() == Some("ALL_OLD");
-    Ok(ParsedAction {
-        table: checks::table_name(context, table)?,
+    Ok(ParsedTransactAction {
+        table: validation::table_name(context, table)?,
         write: write_op(verb, input)?,
         show_old,
     })
@@ -271,9 +283,9 @@ fn parse<'t>(
 /// Plans each action and its partition. Validates in AWS's order: expressions, then tables, then values that no table takes; a
 /// key that does not fit its table cancels the transaction.
 fn plan(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     items: Vec<TransactWriteItemInput>,
-) -> Result<Vec<Planned>, ApiError> {
+) -> Result<Vec<PlannedTransactWrite>, ApiError> {
     let mut given = items
         .into_iter()
         .map(only_one)
@@ -285,14 +297,14 @@ fn plan(
     let requested = requested.collect::<Result<Vec<_>, _>>()?;
     let tables = requested
         .iter()
-        .map(|one| target::table(context, one.table));
+        .map(|one| table_lookup::table(context, one.table));
     let tables = tables.collect::<Result<Vec<_>, _>>()?;
     for (one, table) in requested.iter().zip(&tables) {
         let record = &table.table.record;
         check_values(record, &record.schema(), &one.write)?;
     }
     let mut planned = Vec::with_capacity(requested.len());
-    let mut reasons = Reasons::new();
+    let mut reasons = CancellationReasons::new();
     for (one, table) in requested.into_iter().zip(tables) {
         match place(one, table) {
             Ok(one) => {
@@ -307,12 +319,12 @@ fn plan(
     Ok(planned)
 }
 
-fn only_one(item: TransactWriteItemInput) -> Result<(Verb, WriteInput), ApiError> {
+fn only_one(item: TransactWriteItemInput) -> Result<(ItemWriteKind, WriteInput), ApiError> {
     let given = [
-        (Verb::Check, item.condition_check),
-        (Verb::Put, item.put),
-        (Verb::Delete, item.delete),
-        (Verb::Update, item.update),
+        (ItemWriteKind::Check, item.condition_check),
+        (ItemWriteKind::Put, item.put),
+        (ItemWriteKind::Delete, item.delete),
+        (ItemWriteKind::Update, item.update),
     ];
     let mut given = given
         .into_iter()
@@ -325,15 +337,18 @@ fn only_one(item: TransactWriteItemInput) -> Result<(Verb, WriteInput), ApiError
     }
 }
 
-fn place(one: ParsedAction<'_>, table: Arc<TableRoute>) -> Result<Planned, ApiError> {
+fn place(
+    one: ParsedTransactAction<'_>,
+    table: Arc<TableRoute>,
+) -> Result<PlannedTransactWrite, ApiError> {
     let schema = table.table.record.schema();
     check_against(&table.table.record, &schema, &one.write)?;
     let key = schema.key_of(one.write.key());
-    let position = target::of_key(one.table, &schema, &key)?;
-    Ok(Planned {
+    let position = table_lookup::of_key(one.table, &schema, &key)?;
+    Ok(PlannedTransactWrite {
         table,
         key,
-        action: Action {
+        action: TransactionAction {
             position,
             write: one.write,
             show_old: one.show_old,
@@ -342,10 +357,10 @@ fn place(one: ParsedAction<'_>, table: Arc<TableRoute>) -> Result<Planned, ApiEr
 }
 
 /// Checks the constraints on the transaction as a whole.
-pub(crate) fn check_together(planned: &[Planned]) -> Result<(), ApiError> {
+pub(crate) fn check_together(planned: &[PlannedTransactWrite]) -> Result<(), ApiError> {
     let mut bytes = 0;
     for (at, one) in planned.iter().enumerate() {
-        let same = |other: &Planned| {
+        let same = |other: &PlannedTransactWrite| {
             other.action.position.table == one.action.position.table && other.key == one.key
         };
         if planned[..at].iter().any(same) {
@@ -366,8 +381,13 @@ pub(crate) fn check_together(planned: &[Planned]) -> Result<(), ApiError> {
     Ok(())
 }
 
-fn answer(planned: &[Planned], executed: &Executed, report: Report, sized: bool) -> Vec<u8> {
-    let mut by_table: BTreeMap<&str, Consumed> = BTreeMap::new();
+fn answer(
+    planned: &[PlannedTransactWrite],
+    executed: &TransactionResult,
+    report: CapacityDetailLevel,
+    sized: bool,
+) -> Vec<u8> {
+    let mut by_table: BTreeMap<&str, ConsumedCapacity> = BTreeMap::new();
     let mut metrics: BTreeMap<String, Vec<Value>> = BTreeMap::new();
     for (one, answer) in planned.iter().zip(&executed.answers) {
         let record = &one.table.table.record;
@@ -389,17 +409,17 @@ fn answer(planned: &[Planned], executed: &Executed, report: Report, sized: bool)
         .into_iter()
         .filter_map(|(name, consumed)| consumed.json(name, report, Some(executed.side())))
         .collect();
-    body(&Output {
-        consumed_capacity: (report != Report::None).then_some(consumed),
+    body(&TransactWriteOutput {
+        consumed_capacity: (report != CapacityDetailLevel::None).then_some(consumed),
         item_collection_metrics: (sized && !metrics.is_empty()).then_some(metrics),
     })
 }
 
 /// Creates the internal table of transaction decisions, at the region's first transaction.
-async fn ensure_ledger(context: &Context<'_>) -> Result<(), ApiError> {
+async fn ensure_ledger(context: &RequestContext<'_>) -> Result<(), ApiError> {
     let deadline = Instant::now() + LEDGER_WAIT;
     loop {
-        let found = context.region.calls.table(ledger::TABLE)?;
+        let found = context.region.calls.table(transaction_ledger::TABLE)?;
         match found.map(|route| route.table.record.status) {
             Some(TableStatus::Active | TableStatus::Updating) => return Ok(()),
             Some(_) => {}
@@ -414,15 +434,15 @@ async fn ensure_ledger(context: &Context<'_>) -> Result<(), ApiError> {
     }
 }
 
-async fn make_ledger(context: &Context<'_>) -> Result<(), ApiError> {
+async fn make_ledger(context: &RequestContext<'_>) -> Result<(), ApiError> {
     let catalog = context.catalog();
     let counter = catalog.read::<IdCounter>(IdCounter::ID).await?;
     let mut numbers = counter
         .as_ref()
         .map(|c| c.record.clone())
         .unwrap_or_default();
-    let record: TableRecord = ledger::record(numbers.next_table(), UnixMillis::now());
-    let txn = Txn::new().insert(ledger::TABLE, &record);
+    let record: TableRecord = transaction_ledger::record(numbers.next_table(), UnixMillis::now());
+    let txn = Txn::new().insert(transaction_ledger::TABLE, &record);
     let txn = match &counter {
         Some(read) => txn.replace(read, &numbers),
         None => txn.insert(IdCounter::ID, &numbers),

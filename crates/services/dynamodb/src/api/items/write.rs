@@ -6,25 +6,25 @@ use serde_json::Value;
 
 use quorate_dynamo_lang::json::WireItem;
 use quorate_dynamo_lang::{
-    Condition, ConditionKind, ITEM_BYTES_MAX, Item, KeySchema, Placeholders, Update, check_name,
-    item_bytes,
+    Condition, ConditionKind, ITEM_BYTES_MAX, Item, KeySchema, ParsedUpdate, Placeholders,
+    check_name, item_bytes,
 };
 use quorate_dynamo_store::{WriteAnswer, WriteOp};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::answer::{body, collection_metrics, refused_write};
-use crate::api::items::capacity::{Consumed, Report, Units};
+use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
 use crate::api::items::input::{WriteInput, read};
-use crate::api::items::source::check_paths;
-use crate::api::items::{admission, checks, legacy, target};
-use crate::messages::{Answer, Op};
+use crate::api::items::read_source::check_paths;
+use crate::api::items::response::{body, collection_metrics, refused_write};
+use crate::api::items::{admission, legacy_parameters, table_lookup, validation};
+use crate::messages::{PartitionOp, PartitionResponse};
 use crate::model::{IndexNumber, TableRecord};
 use crate::routing::RouteError;
 
 /// The kind of a single-item write: put, delete, update, or a transaction's condition check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verb {
+pub(crate) enum ItemWriteKind {
     Put,
     Delete,
     Update,
@@ -33,7 +33,7 @@ pub(crate) enum Verb {
 
 /// The item attributes that the request parameter `ReturnValues` asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Returned {
+pub(crate) enum ReturnValuesOption {
     None,
     AllOld,
     UpdatedOld,
@@ -43,7 +43,7 @@ pub(crate) enum Returned {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Output {
+struct WriteItemOutput {
     #[serde(skip_serializing_if = "Option::is_none")]
     attributes: Option<WireItem>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -52,46 +52,59 @@ struct Output {
     item_collection_metrics: Option<Value>,
 }
 
-pub(crate) async fn put_item(context: &Context<'_>, body: &Bytes) -> Result<Vec<u8>, ApiError> {
-    write_item(context, body, Verb::Put).await
+pub(crate) async fn put_item(
+    context: &RequestContext<'_>,
+    body: &Bytes,
+) -> Result<Vec<u8>, ApiError> {
+    write_item(context, body, ItemWriteKind::Put).await
 }
 
-pub(crate) async fn delete_item(context: &Context<'_>, body: &Bytes) -> Result<Vec<u8>, ApiError> {
-    write_item(context, body, Verb::Delete).await
+pub(crate) async fn delete_item(
+    context: &RequestContext<'_>,
+    body: &Bytes,
+) -> Result<Vec<u8>, ApiError> {
+    write_item(context, body, ItemWriteKind::Delete).await
 }
 
-pub(crate) async fn update_item(context: &Context<'_>, body: &Bytes) -> Result<Vec<u8>, ApiError> {
-    write_item(context, body, Verb::Update).await
+pub(crate) async fn update_item(
+    context: &RequestContext<'_>,
+    body: &Bytes,
+) -> Result<Vec<u8>, ApiError> {
+    write_item(context, body, ItemWriteKind::Update).await
 }
 
-async fn write_item(context: &Context<'_>, bytes: &Bytes, verb: Verb) -> Result<Vec<u8>, ApiError> {
+async fn write_item(
+    context: &RequestContext<'_>,
+    bytes: &Bytes,
+    verb: ItemWriteKind,
+) -> Result<Vec<u8>, ApiError> {
     let mut input: WriteInput = read(bytes)?;
-    checks::write(&input, verb == Verb::Put)?;
+    validation::write(&input, verb == ItemWriteKind::Put)?;
     let text = input.table_name.take();
-    let name = checks::table_name(context, text.as_deref())?;
+    let name = validation::table_name(context, text.as_deref())?;
     let returned = returned(verb, input.return_values.as_deref())?;
-    let report = Report::of(input.return_consumed_capacity.as_deref());
+    let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let metrics = input.return_item_collection_metrics.as_deref() == Some("SIZE");
     let show_old = input.return_values_on_condition_check_failure.as_deref() == Some("ALL_OLD");
     let request = write_op(verb, input)?;
-    let table = target::table(context, name)?;
+    let table = table_lookup::table(context, name)?;
     let record = &table.table.record;
     let schema = record.schema();
     check_against(record, &schema, &request)?;
     check_request_size(&request)?;
     let key = schema.key_of(request.key());
-    let to = target::of_key(name, &schema, &key)?;
+    let to = table_lookup::of_key(name, &schema, &key)?;
     let admitted = admission::write(context, &table, &request).await?;
-    let wants_images = returned != Returned::None;
-    let op = Op::Write {
+    let wants_images = returned != ReturnValuesOption::None;
+    let op = PartitionOp::Write {
         write: Box::new(request),
         images: wants_images,
     };
     let answer = context.region.calls.write(&to.into(), op).await?;
     admission::count_failed_condition(context, record, &answer);
     let answer = match answer {
-        Answer::Wrote(answer) => *answer,
-        Answer::NotWritten(e) => return Err(refused_write(e, show_old)),
+        PartitionResponse::Wrote(answer) => *answer,
+        PartitionResponse::NotWritten(e) => return Err(refused_write(e, show_old)),
         _ => {
             return Err(RouteError::unexpected().into());
         }
@@ -99,7 +112,7 @@ async fn write_item(context: &Context<'_>, bytes: &Bytes, verb: Verb) -> Result<
     let consumed = consumed(record, &answer);
     admitted.settle_write(context, record, &consumed);
     let collection = answer.collection_bytes.filter(|_| metrics);
-    Ok(body(&Output {
+    Ok(body(&WriteItemOutput {
         consumed_capacity: consumed.json(name, report, None),
         item_collection_metrics: collection.map(|bytes| {
             let hash: Item = key
@@ -112,15 +125,19 @@ async fn write_item(context: &Context<'_>, bytes: &Bytes, verb: Verb) -> Result<
     }))
 }
 
-fn returned(verb: Verb, text: Option<&str>) -> Result<Returned, ApiError> {
+fn returned(verb: ItemWriteKind, text: Option<&str>) -> Result<ReturnValuesOption, ApiError> {
     let returned = match text {
-        Some("ALL_OLD") => Returned::AllOld,
-        Some("UPDATED_OLD") => Returned::UpdatedOld,
-        Some("ALL_NEW") => Returned::AllNew,
-        Some("UPDATED_NEW") => Returned::UpdatedNew,
-        _ => Returned::None,
+        Some("ALL_OLD") => ReturnValuesOption::AllOld,
+        Some("UPDATED_OLD") => ReturnValuesOption::UpdatedOld,
+        Some("ALL_NEW") => ReturnValuesOption::AllNew,
+        Some("UPDATED_NEW") => ReturnValuesOption::UpdatedNew,
+        _ => ReturnValuesOption::None,
     };
-    let fits = verb == Verb::Update || matches!(returned, Returned::None | Returned::AllOld);
+    let fits = verb == ItemWriteKind::Update
+        || matches!(
+            returned,
+            ReturnValuesOption::None | ReturnValuesOption::AllOld
+        );
     if fits {
         Ok(returned)
     } else {
@@ -130,26 +147,28 @@ fn returned(verb: Verb, text: Option<&str>) -> Result<Returned, ApiError> {
     }
 }
 
-fn attributes(returned: Returned, answer: WriteAnswer) -> Option<Item> {
+fn attributes(returned: ReturnValuesOption, answer: WriteAnswer) -> Option<Item> {
     match returned {
-        Returned::None => None,
-        Returned::AllOld => answer.old,
-        Returned::AllNew => answer.new,
-        Returned::UpdatedOld => answer.updated_old,
-        Returned::UpdatedNew => answer.updated_new,
+        ReturnValuesOption::None => None,
+        ReturnValuesOption::AllOld => answer.old,
+        ReturnValuesOption::AllNew => answer.new,
+        ReturnValuesOption::UpdatedOld => answer.updated_old,
+        ReturnValuesOption::UpdatedNew => answer.updated_new,
     }
     .filter(|item| !item.is_empty())
 }
 
 /// The request's write operation, with its expressions parsed.
-pub(crate) fn write_op(verb: Verb, mut input: WriteInput) -> Result<WriteOp, ApiError> {
-    legacy::check_write(&input, verb == Verb::Update)?;
+pub(crate) fn write_op(verb: ItemWriteKind, mut input: WriteInput) -> Result<WriteOp, ApiError> {
+    legacy_parameters::check_write(&input, verb == ItemWriteKind::Update)?;
     let names = input.expression_attribute_names.take();
     let values = input.expression_attribute_values.take().map(|v| v.0);
     let mut placeholders = Placeholders::new(names, values)?;
     let update = match (&input.update_expression, verb) {
-        (Some(text), Verb::Update) => Some(Update::parse(text, &mut placeholders)?),
-        (_, Verb::Update) => Some(legacy::update(input.attribute_updates.take())?),
+        (Some(text), ItemWriteKind::Update) => Some(ParsedUpdate::parse(text, &mut placeholders)?),
+        (_, ItemWriteKind::Update) => {
+            Some(legacy_parameters::update(input.attribute_updates.take())?)
+        }
         _ => None,
     };
     let condition = match &input.condition_expression {
@@ -158,12 +177,15 @@ pub(crate) fn write_op(verb: Verb, mut input: WriteInput) -> Result<WriteOp, Api
             text,
             &mut placeholders,
         )?),
-        None => legacy::expected(input.expected.take(), input.conditional_operator.as_deref())?,
+        None => legacy_parameters::expected(
+            input.expected.take(),
+            input.conditional_operator.as_deref(),
+        )?,
     };
     placeholders.all_used()?;
     let key = input.key.take().unwrap_or_default().0;
     Ok(match (verb, update, condition) {
-        (Verb::Put, _, condition) => WriteOp::Put {
+        (ItemWriteKind::Put, _, condition) => WriteOp::Put {
             item: input.item.take().unwrap_or_default().0,
             condition,
         },
@@ -172,7 +194,7 @@ pub(crate) fn write_op(verb: Verb, mut input: WriteInput) -> Result<WriteOp, Api
             update,
             condition,
         },
-        (Verb::Check, None, Some(condition)) => WriteOp::Check { key, condition },
+        (ItemWriteKind::Check, None, Some(condition)) => WriteOp::Check { key, condition },
         (_, None, condition) => WriteOp::Delete { key, condition },
     })
 }
@@ -243,12 +265,12 @@ fn check_request_size(op: &WriteOp) -> Result<(), ApiError> {
 }
 
 /// The capacity that a write consumed.
-pub(crate) fn consumed(record: &TableRecord, answer: &WriteAnswer) -> Consumed {
+pub(crate) fn consumed(record: &TableRecord, answer: &WriteAnswer) -> ConsumedCapacity {
     let bytes = answer.old_bytes.max(answer.new_bytes);
-    let mut consumed = Consumed::of_table(Units::write(bytes as u64));
+    let mut consumed = ConsumedCapacity::of_table(CapacityUnits::write(bytes as u64));
     for cost in &answer.index_units {
         let number = IndexNumber(cost.index);
-        let units = Units::whole(cost.units);
+        let units = CapacityUnits::whole(cost.units);
         if cost.local {
             let index = record.local_indexes.iter().find(|i| i.number == number);
             consumed

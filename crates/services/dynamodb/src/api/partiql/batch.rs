@@ -8,25 +8,27 @@ use serde_json::{Map, Value, json};
 use tokio::task::JoinSet;
 
 use quorate_dynamo_lang::json::{JsonError, read_value};
-use quorate_dynamo_lang::partiql::{Select, Statement};
+use quorate_dynamo_lang::partiql::{PartiqlStatement, SelectStatement};
 use quorate_dynamo_lang::{AttributeValue, Item, item_bytes};
 use quorate_dynamo_store::WriteOp;
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::admission::{self, Admitted};
-use crate::api::items::answer::{body, item_value};
+use crate::api::items::admission::{self, CapacityReservation};
 use crate::api::items::cancellation::code;
-use crate::api::items::capacity::{Consumed, Report, Units};
+use crate::api::items::consumed_capacity::{CapacityDetailLevel, CapacityUnits, ConsumedCapacity};
 use crate::api::items::input::read;
+use crate::api::items::response::{body, item_value};
 use crate::api::items::write::consumed;
-use crate::api::items::{get, target};
-use crate::api::partiql::call::Call;
+use crate::api::items::{get, table_lookup};
 use crate::api::partiql::execute::EXISTS_OUTSIDE;
-use crate::api::partiql::input::{BatchInput, BatchStatementInput, shows_old};
+use crate::api::partiql::input::{BatchExecuteInput, BatchStatementInput, shows_old};
+use crate::api::partiql::partition_call::StatementPartitionCall;
 use crate::api::partiql::select::one_item;
-use crate::api::partiql::write::{Within, Write, check_key_types, check_returning, table};
-use crate::messages::{Answer, Freshness, NotWritten, Op};
+use crate::api::partiql::write::{
+    StatementRequestKind, StatementWrite, check_key_types, check_returning, table,
+};
+use crate::messages::{PartitionOp, PartitionResponse, ReadConsistency, WriteRejection};
 use crate::model::IndexNumber;
 use crate::routing::{RouteError, TableRoute};
 
@@ -34,51 +36,55 @@ use crate::routing::{RouteError, TableRoute};
 const NOT_BY_KEY: &str = "Select statements within BatchExecuteStatement must specify the primary key in the where clause.";
 
 /// A statement of a PartiQL batch that is validated and ready to execute.
-enum Ready {
+enum ValidatedStatement {
     Read {
-        select: Select,
-        call: Box<Call>,
-        admitted: Admitted,
+        select: SelectStatement,
+        call: Box<StatementPartitionCall>,
+        admitted: CapacityReservation,
     },
     Write {
-        write: Box<Write>,
+        write: Box<StatementWrite>,
         show_old: bool,
-        admitted: Admitted,
+        admitted: CapacityReservation,
     },
 }
 
-impl Ready {
+impl ValidatedStatement {
     /// The table and the key of the statement's item.
     fn item(&self) -> Option<(&str, &Item)> {
         match self {
-            Ready::Read { select, call, .. } => match &call.op {
-                Op::Get { key, .. } => Some((&select.table, key)),
+            ValidatedStatement::Read { select, call, .. } => match &call.op {
+                PartitionOp::Get { key, .. } => Some((&select.table, key)),
                 _ => None,
             },
-            Ready::Write { write, .. } => Some((&write.name, &write.key)),
+            ValidatedStatement::Write { write, .. } => Some((&write.name, &write.key)),
         }
     }
 }
 
 pub(super) async fn batch_execute_statement(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
-    let input: BatchInput = read(bytes)?;
+    let input: BatchExecuteInput = read(bytes)?;
     input.check()?;
-    let report = Report::of(input.return_consumed_capacity.as_deref());
+    let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let members = input.statements.unwrap_or_default();
     let mut parsed = Vec::with_capacity(members.len());
     for member in &members {
         parsed.push(parse(member)?);
     }
-    let reads: Vec<bool> = parsed.iter().flatten().map(Statement::is_read).collect();
+    let reads: Vec<bool> = parsed
+        .iter()
+        .flatten()
+        .map(PartiqlStatement::is_read)
+        .collect();
     if reads.contains(&true) && reads.contains(&false) {
         return Err(ApiError::validation(
             "BatchExecuteStatement API does not support both read and write operations in the same request.",
         ));
     }
-    let mut ready: Vec<Result<Ready, ApiError>> = Vec::with_capacity(members.len());
+    let mut ready: Vec<Result<ValidatedStatement, ApiError>> = Vec::with_capacity(members.len());
     for (statement, member) in parsed.into_iter().zip(&members) {
         ready.push(match statement {
             Ok(statement) => prepare(context, statement, member).await,
@@ -86,9 +92,9 @@ pub(super) async fn batch_execute_statement(
         });
     }
     check_distinct(&ready)?;
-    let answers = make_all(context, &ready, report).await;
+    let answers = call_all(context, &ready, report).await;
     let mut responses = Vec::with_capacity(ready.len());
-    let mut bill = Bill::default();
+    let mut bill = BatchConsumedCapacity::default();
     for (ready, answer) in ready.into_iter().zip(answers) {
         responses.push(respond(context, ready, answer, &mut bill));
     }
@@ -101,9 +107,9 @@ pub(super) async fn batch_execute_statement(
 }
 
 /// Refuses a PartiQL batch that names an item twice. Invalid statements are ignored.
-fn check_distinct(ready: &[Result<Ready, ApiError>]) -> Result<(), ApiError> {
+fn check_distinct(ready: &[Result<ValidatedStatement, ApiError>]) -> Result<(), ApiError> {
     let mut seen: Vec<(&str, &Item)> = Vec::with_capacity(ready.len());
-    for item in ready.iter().flatten().filter_map(Ready::item) {
+    for item in ready.iter().flatten().filter_map(ValidatedStatement::item) {
         if seen.contains(&item) {
             return Err(ApiError::validation(
                 "Provided list of item keys contains duplicates",
@@ -120,25 +126,25 @@ fn check_distinct(ready: &[Result<Ready, ApiError>]) -> Result<(), ApiError> {
 /// table's total, but not in its breakdown. A table without a successful statement is omitted, and so is an empty list. AWS does
 /// not document it; captured by dynoxide (its `tests/partiql_index_consumed_capacity`, August 2026).
 #[derive(Default)]
-struct Bill {
-    by_table: BTreeMap<String, Consumed>,
-    refused: BTreeMap<String, Units>,
+struct BatchConsumedCapacity {
+    by_table: BTreeMap<String, ConsumedCapacity>,
+    refused: BTreeMap<String, CapacityUnits>,
 }
 
-impl Bill {
-    fn succeeded(&mut self, table: &str, consumed: &Consumed) {
+impl BatchConsumedCapacity {
+    fn succeeded(&mut self, table: &str, consumed: &ConsumedCapacity) {
         self.by_table
             .entry(table.to_owned())
             .or_default()
             .add(consumed);
     }
 
-    fn refused(&mut self, table: &str, units: Units) {
+    fn refused(&mut self, table: &str, units: CapacityUnits) {
         let sum = self.refused.entry(table.to_owned()).or_default();
         *sum = sum.plus(units);
     }
 
-    fn json(mut self, report: Report) -> Option<Value> {
+    fn json(mut self, report: CapacityDetailLevel) -> Option<Value> {
         for (name, consumed) in &mut self.by_table {
             consumed.refused = self.refused.get(name).copied().unwrap_or_default();
         }
@@ -155,7 +161,9 @@ impl Bill {
 ///
 /// # Errors
 /// `SerializationException` for a parameter that is no value at all.
-pub(super) fn parse(member: &BatchStatementInput) -> Result<Result<Statement, ApiError>, ApiError> {
+pub(super) fn parse(
+    member: &BatchStatementInput,
+) -> Result<Result<PartiqlStatement, ApiError>, ApiError> {
     let mut values: Vec<AttributeValue> = Vec::new();
     for parameter in member.parameters.iter().flatten() {
         match read_value(parameter.to_string().as_bytes()) {
@@ -166,24 +174,30 @@ pub(super) fn parse(member: &BatchStatementInput) -> Result<Result<Statement, Ap
         }
     }
     let text = member.statement.as_deref().unwrap_or_default();
-    Ok(Statement::parse(text, &values).map_err(ApiError::from))
+    Ok(PartiqlStatement::parse(text, &values).map_err(ApiError::from))
 }
 
 async fn prepare(
-    context: &Context<'_>,
-    statement: Statement,
+    context: &RequestContext<'_>,
+    statement: PartiqlStatement,
     member: &BatchStatementInput,
-) -> Result<Ready, ApiError> {
+) -> Result<ValidatedStatement, ApiError> {
     check_returning(&statement)?;
     match statement {
-        Statement::Exists(_) => Err(ApiError::validation(EXISTS_OUTSIDE)),
-        Statement::Select(select) => prepare_read(context, select, member.consistent_read).await,
+        PartiqlStatement::Exists(_) => Err(ApiError::validation(EXISTS_OUTSIDE)),
+        PartiqlStatement::Select(select) => {
+            prepare_read(context, select, member.consistent_read).await
+        }
         other => {
             let table = named_table(context, other.table())?;
             let show_old = shows_old(member.return_values_on_condition_check_failure.as_deref());
-            let write = Box::new(Write::plan(table, other, Within::Statement)?);
+            let write = Box::new(StatementWrite::plan(
+                table,
+                other,
+                StatementRequestKind::Statement,
+            )?);
             let admitted = admission::write(context, &write.table, &write.op).await?;
-            Ok(Ready::Write {
+            Ok(ValidatedStatement::Write {
                 write,
                 show_old,
                 admitted,
@@ -193,15 +207,15 @@ async fn prepare(
 }
 
 /// Looks up a statement's table. The error for a missing table includes its name.
-fn named_table(context: &Context<'_>, name: &str) -> Result<Arc<TableRoute>, ApiError> {
+fn named_table(context: &RequestContext<'_>, name: &str) -> Result<Arc<TableRoute>, ApiError> {
     table(context, name).map_err(|e| e.with("TableName", json!(name)))
 }
 
 async fn prepare_read(
-    context: &Context<'_>,
-    select: Select,
+    context: &RequestContext<'_>,
+    select: SelectStatement,
     consistent: Option<bool>,
-) -> Result<Ready, ApiError> {
+) -> Result<ValidatedStatement, ApiError> {
     let table = named_table(context, &select.table)?;
     if select.index.is_some() {
         return Err(ApiError::validation(NOT_BY_KEY));
@@ -211,21 +225,21 @@ async fn prepare_read(
     check_key_types(&schema, &key)?;
     schema.check_key(&key)?;
     let freshness = get::freshness(consistent);
-    let strong = freshness == Freshness::Strong;
+    let strong = freshness == ReadConsistency::Strong;
     let admitted = admission::read(context, &table, IndexNumber::TABLE, strong, |name| {
         key.get(name)
     })
     .await?;
-    let call = Box::new(Call {
-        to: target::of_key(&select.table, &schema, &key)?,
-        op: Op::Get {
+    let call = Box::new(StatementPartitionCall {
+        to: table_lookup::of_key(&select.table, &schema, &key)?,
+        op: PartitionOp::Get {
             key,
             projection: None,
             freshness,
         },
         freshness: Some(freshness),
     });
-    Ok(Ready::Read {
+    Ok(ValidatedStatement::Read {
         select,
         call,
         admitted,
@@ -233,18 +247,18 @@ async fn prepare_read(
 }
 
 /// Makes all partition calls concurrently. Returns the replies in statement order, with none for invalid statements.
-async fn make_all(
-    context: &Context<'_>,
-    ready: &[Result<Ready, ApiError>],
-    report: Report,
-) -> Vec<Option<Result<Answer, RouteError>>> {
+async fn call_all(
+    context: &RequestContext<'_>,
+    ready: &[Result<ValidatedStatement, ApiError>],
+    report: CapacityDetailLevel,
+) -> Vec<Option<Result<PartitionResponse, RouteError>>> {
     let mut under_way = JoinSet::new();
     for (place, ready) in ready.iter().enumerate() {
         let call = match ready {
-            Ok(Ready::Read { call, .. }) => (**call).clone(),
-            Ok(Ready::Write {
+            Ok(ValidatedStatement::Read { call, .. }) => (**call).clone(),
+            Ok(ValidatedStatement::Write {
                 write, show_old, ..
-            }) => write.call(*show_old || report != Report::None),
+            }) => write.call(*show_old || report != CapacityDetailLevel::None),
             Err(_) => continue,
         };
         let calls = context.region.calls.clone();
@@ -261,10 +275,10 @@ async fn make_all(
 
 /// Builds the response to one statement of a PartiQL batch, and adds its consumed capacity to `bill`.
 fn respond(
-    context: &Context<'_>,
-    ready: Result<Ready, ApiError>,
-    answer: Option<Result<Answer, RouteError>>,
-    bill: &mut Bill,
+    context: &RequestContext<'_>,
+    ready: Result<ValidatedStatement, ApiError>,
+    answer: Option<Result<PartitionResponse, RouteError>>,
+    bill: &mut BatchConsumedCapacity,
 ) -> Value {
     let ready = match ready {
         Ok(ready) => ready,
@@ -277,8 +291,8 @@ fn respond(
         }
     };
     let name = match &ready {
-        Ready::Read { select, .. } => select.table.clone(),
-        Ready::Write { write, .. } => write.name.clone(),
+        ValidatedStatement::Read { select, .. } => select.table.clone(),
+        ValidatedStatement::Write { write, .. } => write.name.clone(),
     };
     if let Some(units) = refused_units(&ready, &answer) {
         bill.refused(&name, units);
@@ -297,10 +311,13 @@ fn respond(
 }
 
 /// The cost of a write whose condition failed, based on the larger of the stored item and the request's item.
-fn refused_units(ready: &Ready, answer: &Option<Result<Answer, RouteError>>) -> Option<Units> {
+fn refused_units(
+    ready: &ValidatedStatement,
+    answer: &Option<Result<PartitionResponse, RouteError>>,
+) -> Option<CapacityUnits> {
     let (
-        Ready::Write { write, .. },
-        Some(Ok(Answer::NotWritten(NotWritten::ConditionFailed { old }))),
+        ValidatedStatement::Write { write, .. },
+        Some(Ok(PartitionResponse::NotWritten(WriteRejection::ConditionFailed { old }))),
     ) = (ready, answer)
     else {
         return None;
@@ -310,33 +327,33 @@ fn refused_units(ready: &Ready, answer: &Option<Result<Answer, RouteError>>) -> 
         other => item_bytes(other.key()),
     };
     let bytes = old.as_ref().map_or(0, item_bytes).max(carried);
-    Some(Units::write(bytes as u64))
+    Some(CapacityUnits::write(bytes as u64))
 }
 
 fn finish(
-    context: &Context<'_>,
-    ready: Ready,
-    answer: Option<Result<Answer, RouteError>>,
-) -> Result<(Option<Value>, Consumed), ApiError> {
+    context: &RequestContext<'_>,
+    ready: ValidatedStatement,
+    answer: Option<Result<PartitionResponse, RouteError>>,
+) -> Result<(Option<Value>, ConsumedCapacity), ApiError> {
     let answer =
         answer.ok_or_else(|| ApiError::internal("A statement in the batch was interrupted"))??;
     match (ready, answer) {
         (
-            Ready::Read {
+            ValidatedStatement::Read {
                 select,
                 call,
                 admitted,
             },
-            Answer::Item { item, bytes, .. },
+            PartitionResponse::Item { item, bytes, .. },
         ) => {
-            let units = Units::read(bytes, call.freshness == Some(Freshness::Strong));
+            let units = CapacityUnits::read(bytes, call.freshness == Some(ReadConsistency::Strong));
             admitted.settle_read(context, units);
             let item = item.map(|item| item_value(&select.project(&item)));
-            Ok((item, Consumed::of_table(units)))
+            Ok((item, ConsumedCapacity::of_table(units)))
         }
-        (Ready::Read { .. }, _) => Err(RouteError::unexpected().into()),
+        (ValidatedStatement::Read { .. }, _) => Err(RouteError::unexpected().into()),
         (
-            Ready::Write {
+            ValidatedStatement::Write {
                 write,
                 show_old,
                 admitted,
@@ -368,21 +385,24 @@ mod tests {
 
     #[test]
     fn refused_statements_cost_where_another_succeeds() {
-        let mut bill = Bill::default();
-        bill.refused("a", Units::whole(3));
-        bill.refused("b", Units::whole(1));
-        assert_eq!(bill.json(Report::Total), None);
-        let mut bill = Bill::default();
-        bill.refused("a", Units::whole(3));
-        bill.refused("b", Units::whole(1));
-        bill.succeeded("a", &Consumed::of_table(Units::whole(1)));
+        let mut bill = BatchConsumedCapacity::default();
+        bill.refused("a", CapacityUnits::whole(3));
+        bill.refused("b", CapacityUnits::whole(1));
+        assert_eq!(bill.json(CapacityDetailLevel::Total), None);
+        let mut bill = BatchConsumedCapacity::default();
+        bill.refused("a", CapacityUnits::whole(3));
+        bill.refused("b", CapacityUnits::whole(1));
+        bill.succeeded("a", &ConsumedCapacity::of_table(CapacityUnits::whole(1)));
         assert_eq!(
-            bill.json(Report::Indexes),
+            bill.json(CapacityDetailLevel::Indexes),
             Some(
                 json!([{"TableName": "a", "CapacityUnits": 4.0, "Table": {"CapacityUnits": 1.0}}])
             )
         );
-        assert_eq!(Bill::default().json(Report::Total), None);
+        assert_eq!(
+            BatchConsumedCapacity::default().json(CapacityDetailLevel::Total),
+            None
+        );
     }
 
     #[test]

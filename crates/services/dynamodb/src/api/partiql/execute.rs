@@ -5,19 +5,19 @@ use serde::Serialize;
 use serde_json::Value;
 
 use quorate_dynamo_lang::json::WireItem;
-use quorate_dynamo_lang::partiql::{Select, Statement};
+use quorate_dynamo_lang::partiql::{PartiqlStatement, SelectStatement};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::admission;
-use crate::api::items::answer::body;
-use crate::api::items::capacity::Report;
+use crate::api::items::consumed_capacity::CapacityDetailLevel;
 use crate::api::items::input::read;
+use crate::api::items::response::body;
 use crate::api::items::write::consumed;
-use crate::api::partiql::input::{ExecuteInput, shows_old, values};
-use crate::api::partiql::select::{Options, run};
-use crate::api::partiql::token::{Place, Tokens};
-use crate::api::partiql::write::{Within, Write, check_returning, table};
+use crate::api::partiql::input::{ExecuteStatementInput, shows_old, values};
+use crate::api::partiql::next_token::{NextTokenCodec, SelectPagePosition};
+use crate::api::partiql::select::{SelectOptions, run};
+use crate::api::partiql::write::{StatementRequestKind, StatementWrite, check_returning, table};
 
 /// The error message for EXISTS outside a transaction.
 pub(super) const EXISTS_OUTSIDE: &str =
@@ -25,7 +25,7 @@ pub(super) const EXISTS_OUTSIDE: &str =
 
 #[derive(Serialize, Default)]
 #[serde(rename_all = "PascalCase")]
-struct Output {
+struct ExecuteStatementOutput {
     items: Vec<WireItem>,
     #[serde(skip_serializing_if = "Option::is_none")]
     next_token: Option<String>,
@@ -36,44 +36,44 @@ struct Output {
 }
 
 pub(super) async fn execute_statement(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
-    let mut input: ExecuteInput = read(bytes)?;
+    let mut input: ExecuteStatementInput = read(bytes)?;
     input.check()?;
     let text = input.statement.take().unwrap_or_default();
     let parameters = values(input.parameters.take());
-    let statement = Statement::parse(&text, &parameters)?;
+    let statement = PartiqlStatement::parse(&text, &parameters)?;
     let output = match statement {
-        Statement::Select(select) => {
-            let tokens = Tokens::of(&text, &parameters);
+        PartiqlStatement::Select(select) => {
+            let tokens = NextTokenCodec::of(&text, &parameters);
             read_page(context, &select, &tokens, &input).await?
         }
-        Statement::Exists(_) => return Err(ApiError::validation(EXISTS_OUTSIDE)),
+        PartiqlStatement::Exists(_) => return Err(ApiError::validation(EXISTS_OUTSIDE)),
         other => write_item(context, other, &input).await?,
     };
     Ok(body(&output))
 }
 
 async fn read_page(
-    context: &Context<'_>,
-    select: &Select,
-    tokens: &Tokens,
-    input: &ExecuteInput,
-) -> Result<Output, ApiError> {
-    let report = Report::of(input.return_consumed_capacity.as_deref());
+    context: &RequestContext<'_>,
+    select: &SelectStatement,
+    tokens: &NextTokenCodec,
+    input: &ExecuteStatementInput,
+) -> Result<ExecuteStatementOutput, ApiError> {
+    let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let from = match &input.next_token {
         Some(token) => tokens.read(token)?,
-        None => Place::default(),
+        None => SelectPagePosition::default(),
     };
-    let options = Options {
+    let options = SelectOptions {
         consistent: input.consistent_read,
         limit: input.limit.map(|l| u32::try_from(l).unwrap_or(u32::MAX)),
         from,
     };
     let found = run(context, select, options).await?;
     let last = found.next.as_ref().and_then(|place| place.last.clone());
-    Ok(Output {
+    Ok(ExecuteStatementOutput {
         items: found.items.into_iter().map(WireItem).collect(),
         next_token: found.next.map(|place| tokens.write(place)),
         last_evaluated_key: last.map(WireItem),
@@ -82,15 +82,15 @@ async fn read_page(
 }
 
 async fn write_item(
-    context: &Context<'_>,
-    statement: Statement,
-    input: &ExecuteInput,
-) -> Result<Output, ApiError> {
+    context: &RequestContext<'_>,
+    statement: PartiqlStatement,
+    input: &ExecuteStatementInput,
+) -> Result<ExecuteStatementOutput, ApiError> {
     check_returning(&statement)?;
-    let report = Report::of(input.return_consumed_capacity.as_deref());
+    let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let show_old = shows_old(input.return_values_on_condition_check_failure.as_deref());
     let table = table(context, statement.table())?;
-    let write = Write::plan(table, statement, Within::Statement)?;
+    let write = StatementWrite::plan(table, statement, StatementRequestKind::Statement)?;
     let admitted = admission::write(context, &write.table, &write.op).await?;
     let calls = context.region.calls.clone();
     let answer = write.call(show_old).make(calls).await?;
@@ -99,9 +99,9 @@ async fn write_item(
     let answer = write.outcome(answer, show_old)?;
     let consumed = consumed(record, &answer);
     admitted.settle_write(context, record, &consumed);
-    Ok(Output {
+    Ok(ExecuteStatementOutput {
         items: write.returned(answer).map(WireItem).into_iter().collect(),
         consumed_capacity: consumed.json(&write.name, report, None),
-        ..Output::default()
+        ..ExecuteStatementOutput::default()
     })
 }

@@ -7,7 +7,7 @@ use quorate_dynamo_lang::AttributeValue;
 use quorate_dynamo_lang::json::WireValue;
 use quorate_dynamo_lang::partiql::STATEMENT_CHARS_MAX;
 
-use crate::api::constraints::{Place, Violations};
+use crate::api::constraints::{ConstraintViolations, ParameterPath};
 use crate::api::error::ApiError;
 use crate::api::items::integer::integer;
 
@@ -25,7 +25,7 @@ const ON_FAILURE: &[&str] = &["ALL_OLD", "NONE"];
 /// The request body of `ExecuteStatement`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(super) struct ExecuteInput {
+pub(super) struct ExecuteStatementInput {
     pub(super) statement: Option<String>,
     pub(super) parameters: Option<Vec<WireValue>>,
     pub(super) consistent_read: Option<bool>,
@@ -50,12 +50,11 @@ pub(super) struct BatchStatementInput {
 /// The request body of `BatchExecuteStatement`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(super) struct BatchInput {
+pub(super) struct BatchExecuteInput {
     pub(super) statements: Option<Vec<BatchStatementInput>>,
     pub(super) return_consumed_capacity: Option<String>,
 }
 
-/// One statement of a transaction.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(super) struct TransactionStatementInput {
@@ -67,7 +66,7 @@ pub(super) struct TransactionStatementInput {
 /// The request body of `ExecuteTransaction`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
-pub(super) struct TransactionInput {
+pub(super) struct ExecuteTransactionInput {
     pub(super) transact_statements: Option<Vec<TransactionStatementInput>>,
     pub(super) client_request_token: Option<String>,
     pub(super) return_consumed_capacity: Option<String>,
@@ -84,34 +83,34 @@ pub(super) fn shows_old(on_failure: Option<&str>) -> bool {
     on_failure == Some("ALL_OLD")
 }
 
-impl ExecuteInput {
+impl ExecuteStatementInput {
     /// Validates the request against AWS's API model.
     pub(super) fn check(&self) -> Result<(), ApiError> {
-        let mut violations = Violations::new();
-        let at = Place::of("Statement");
+        let mut violations = ConstraintViolations::new();
+        let at = ParameterPath::of("Statement");
         statement(&mut violations, &at, self.statement.as_deref());
         let count = self.parameters.as_ref().map(Vec::len);
-        parameters(&mut violations, &Place::of("Parameters"), count);
+        parameters(&mut violations, &ParameterPath::of("Parameters"), count);
         if let Some(token) = &self.next_token {
-            let at = Place::of("NextToken");
+            let at = ParameterPath::of("NextToken");
             violations.length(&at, token, 1, NEXT_TOKEN_CHARS_MAX);
         }
         if let Some(limit) = self.limit {
-            violations.at_least(&Place::of("Limit"), limit, 1);
+            violations.at_least(&ParameterPath::of("Limit"), limit, 1);
         }
         report(&mut violations, self.return_consumed_capacity.as_deref());
-        let at = Place::of("ReturnValuesOnConditionCheckFailure");
+        let at = ParameterPath::of("ReturnValuesOnConditionCheckFailure");
         let word = self.return_values_on_condition_check_failure.as_deref();
         on_failure(&mut violations, &at, word);
         violations.finish()
     }
 }
 
-impl BatchInput {
+impl BatchExecuteInput {
     /// Validates the request against AWS's API model.
     pub(super) fn check(&self) -> Result<(), ApiError> {
-        let mut violations = Violations::new();
-        let list = Place::of("Statements");
+        let mut violations = ConstraintViolations::new();
+        let list = ParameterPath::of("Statements");
         let count = self.statements.as_ref().map(Vec::len);
         statements(&mut violations, &list, count, BATCH_MAX);
         for (number, one) in self.statements.iter().flatten().enumerate() {
@@ -129,11 +128,11 @@ impl BatchInput {
     }
 }
 
-impl TransactionInput {
+impl ExecuteTransactionInput {
     /// Validates the request against AWS's API model.
     pub(super) fn check(&self) -> Result<(), ApiError> {
-        let mut violations = Violations::new();
-        let list = Place::of("TransactStatements");
+        let mut violations = ConstraintViolations::new();
+        let list = ParameterPath::of("TransactStatements");
         let count = self.transact_statements.as_ref().map(Vec::len);
         statements(&mut violations, &list, count, TRANSACTION_MAX);
         for (number, one) in self.transact_statements.iter().flatten().enumerate() {
@@ -147,7 +146,7 @@ impl TransactionInput {
             );
         }
         if let Some(token) = &self.client_request_token {
-            let at = Place::of("ClientRequestToken");
+            let at = ParameterPath::of("ClientRequestToken");
             violations.length(&at, token, 1, REQUEST_TOKEN_CHARS_MAX);
         }
         report(&mut violations, self.return_consumed_capacity.as_deref());
@@ -155,7 +154,12 @@ impl TransactionInput {
     }
 }
 
-fn statements(violations: &mut Violations, at: &Place<'_>, count: Option<usize>, most: usize) {
+fn statements(
+    violations: &mut ConstraintViolations,
+    at: &ParameterPath<'_>,
+    count: Option<usize>,
+    most: usize,
+) {
     violations.required(at, count.as_ref());
     if let Some(count) = count {
         violations.size(at, count, 1, most, || String::from("[]"));
@@ -163,8 +167,8 @@ fn statements(violations: &mut Violations, at: &Place<'_>, count: Option<usize>,
 }
 
 fn member(
-    violations: &mut Violations,
-    place: &Place<'_>,
+    violations: &mut ConstraintViolations,
+    place: &ParameterPath<'_>,
     text: Option<&str>,
     count: Option<usize>,
     word: Option<&str>,
@@ -175,26 +179,26 @@ fn member(
     on_failure(violations, &at, word);
 }
 
-fn statement(violations: &mut Violations, at: &Place<'_>, text: Option<&str>) {
+fn statement(violations: &mut ConstraintViolations, at: &ParameterPath<'_>, text: Option<&str>) {
     violations.required(at, text);
     if let Some(text) = text {
         violations.length(at, text, 1, STATEMENT_CHARS_MAX);
     }
 }
 
-fn parameters(violations: &mut Violations, at: &Place<'_>, count: Option<usize>) {
+fn parameters(violations: &mut ConstraintViolations, at: &ParameterPath<'_>, count: Option<usize>) {
     if let Some(count) = count {
         violations.size(at, count, 1, usize::MAX, || String::from("[]"));
     }
 }
 
-fn report(violations: &mut Violations, word: Option<&str>) {
+fn report(violations: &mut ConstraintViolations, word: Option<&str>) {
     if let Some(word) = word {
-        violations.one_of(&Place::of("ReturnConsumedCapacity"), word, CAPACITY);
+        violations.one_of(&ParameterPath::of("ReturnConsumedCapacity"), word, CAPACITY);
     }
 }
 
-fn on_failure(violations: &mut Violations, at: &Place<'_>, word: Option<&str>) {
+fn on_failure(violations: &mut ConstraintViolations, at: &ParameterPath<'_>, word: Option<&str>) {
     if let Some(word) = word {
         violations.one_of(at, word, ON_FAILURE);
     }
@@ -206,7 +210,7 @@ mod tests {
     use crate::api::items::input::read;
 
     fn refusal(body: &str) -> String {
-        let input: ExecuteInput = read(body.as_bytes()).unwrap();
+        let input: ExecuteStatementInput = read(body.as_bytes()).unwrap();
         input.check().unwrap_err().message
     }
 
@@ -229,15 +233,15 @@ mod tests {
 
     #[test]
     fn batches_and_transactions_have_sizes() {
-        let batch: BatchInput = read(br#"{"Statements":[]}"#).unwrap();
+        let batch: BatchExecuteInput = read(br#"{"Statements":[]}"#).unwrap();
         assert!(batch.check().unwrap_err().message.contains("'statements'"));
         let members = vec![r#"{"Statement":"x"}"#; 26].join(",");
         let body = format!(r#"{{"Statements":[{members}]}}"#);
-        let batch: BatchInput = read(body.as_bytes()).unwrap();
+        let batch: BatchExecuteInput = read(body.as_bytes()).unwrap();
         let message = batch.check().unwrap_err().message;
         assert!(message.ends_with("Member must have length less than or equal to 25"));
         let body = r#"{"TransactStatements":[{}],"ClientRequestToken":""}"#;
-        let transaction: TransactionInput = read(body.as_bytes()).unwrap();
+        let transaction: ExecuteTransactionInput = read(body.as_bytes()).unwrap();
         let message = transaction.check().unwrap_err().message;
         assert!(message.starts_with(
             "2 validation errors detected: Value null at 'transactStatements.1.member.statement'"

@@ -4,25 +4,25 @@
 //! which is `dynamo_lang`'s.
 
 mod batch;
-mod call;
 mod execute;
 mod input;
-mod order;
+mod next_token;
+mod order_by;
+mod partition_call;
 pub(super) mod permissions;
 mod select;
-mod token;
 mod transaction;
 mod write;
 
 use bytes::Bytes;
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 
 /// Runs an operation on statements; `None` when the name is none of them.
 pub(crate) async fn dispatch(
     operation: &str,
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     body: &Bytes,
 ) -> Option<Result<Vec<u8>, ApiError>> {
     Some(match operation {

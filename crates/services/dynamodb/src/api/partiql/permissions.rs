@@ -1,36 +1,41 @@
 //! The permissions that PartiQL statements need. Source: "IAM security policies with PartiQL" in the DynamoDB developer guide.
 
-use quorate_dynamo_lang::partiql::{KeyPlan, Naming, Returning, Select, Statement, named_item};
+use quorate_dynamo_lang::partiql::{
+    AllowedKeyOperators, KeyAccessPlan, PartiqlStatement, ReturningClause, SelectStatement,
+    named_item,
+};
 use quorate_dynamo_lang::{Item, KeySchema};
-use quorate_wire::access::keys;
-use quorate_wire::access::{Depth, Need};
+use quorate_wire::access::condition_keys;
+use quorate_wire::access::{ContextDepth, RequiredPermission};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::input::read;
-use crate::api::partiql::input::{BatchInput, ExecuteInput, TransactionInput, values};
+use crate::api::partiql::input::{
+    BatchExecuteInput, ExecuteStatementInput, ExecuteTransactionInput, values,
+};
 use crate::api::partiql::{batch, select};
-use crate::api::permissions::{Subject, Touched};
+use crate::api::permissions::{ConditionKeyValues, IamTableAccess};
 
 /// The permissions of each statement.
 pub(crate) fn needs(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     body: &[u8],
-    depth: Depth,
-) -> Result<Vec<Vec<Need>>, ApiError> {
+    depth: ContextDepth,
+) -> Result<Vec<Vec<RequiredPermission>>, ApiError> {
     let parse = |text: Option<String>, parameters| {
-        Statement::parse(&text.unwrap_or_default(), &values(parameters))
+        PartiqlStatement::parse(&text.unwrap_or_default(), &values(parameters))
     };
     let mut statements = Vec::new();
     if context.operation == "ExecuteStatement" {
-        let input: ExecuteInput = read(body)?;
+        let input: ExecuteStatementInput = read(body)?;
         input.check()?;
         statements.push((
             parse(input.statement, input.parameters)?,
             input.return_values_on_condition_check_failure,
         ));
     } else if context.operation == "ExecuteTransaction" {
-        let input: TransactionInput = read(body)?;
+        let input: ExecuteTransactionInput = read(body)?;
         input.check()?;
         for one in input.transact_statements.into_iter().flatten() {
             statements.push((
@@ -39,7 +44,7 @@ pub(crate) fn needs(
             ));
         }
     } else {
-        let input: BatchInput = read(body)?;
+        let input: BatchExecuteInput = read(body)?;
         input.check()?;
         for one in input.statements.into_iter().flatten() {
             // A malformed statement of a batch needs no permission. The handler returns an error for it alone, and runs the others.
@@ -50,15 +55,15 @@ pub(crate) fn needs(
     }
     let needs = statements.iter().map(|(statement, on_failure)| {
         let (action, index) = match statement {
-            Statement::Select(select) => ("PartiQLSelect", select.index.as_deref()),
-            Statement::Exists(_) => ("ConditionCheckItem", None),
-            Statement::Insert(_) => ("PartiQLInsert", None),
-            Statement::Update(_) => ("PartiQLUpdate", None),
-            Statement::Delete(_) => ("PartiQLDelete", None),
+            PartiqlStatement::Select(select) => ("PartiQLSelect", select.index.as_deref()),
+            PartiqlStatement::Exists(_) => ("ConditionCheckItem", None),
+            PartiqlStatement::Insert(_) => ("PartiQLInsert", None),
+            PartiqlStatement::Update(_) => ("PartiQLUpdate", None),
+            PartiqlStatement::Delete(_) => ("PartiQLDelete", None),
         };
         // Only `ExecuteStatement` can read an index. PartiQL batches and transactions read single items of the table itself.
         let index = index.filter(|_| context.operation == "ExecuteStatement");
-        Subject {
+        IamTableAccess {
             action,
             table: Some(statement.table()),
             index,
@@ -72,43 +77,47 @@ pub(crate) fn needs(
 }
 
 fn describe(
-    statement: &Statement,
+    statement: &PartiqlStatement,
     on_failure: Option<&str>,
     keys: &KeySchema,
-    touched: &mut Touched,
+    touched: &mut ConditionKeyValues,
 ) {
     let (condition, returning) = match statement {
-        Statement::Select(select) => return describe_select(select, keys, touched),
-        Statement::Insert(insert) => {
+        PartiqlStatement::Select(select) => return describe_select(select, keys, touched),
+        PartiqlStatement::Insert(insert) => {
             touched.items.push(insert.item.clone());
             return touched.returns(None, on_failure);
         }
-        Statement::Update(update) => {
+        PartiqlStatement::Update(update) => {
             touched.paths(update.update.attributes());
             (&update.condition, update.returning)
         }
-        Statement::Delete(delete) => (&delete.condition, delete.returning),
-        Statement::Exists(select) => (&select.condition, None),
+        PartiqlStatement::Delete(delete) => (&delete.condition, delete.returning),
+        PartiqlStatement::Exists(select) => (&select.condition, None),
     };
     touched.paths(condition.attributes());
     match named_item(
         condition,
         keys.attributes().map(|(name, _)| name),
-        Naming::Equality,
+        AllowedKeyOperators::Equality,
     ) {
         Some(named) => touched.items.push(named.key),
         None => touched.is_unknown = true,
     }
     let returned = returning.map(|returning| match returning {
-        Returning::AllOld => "ALL_OLD",
-        Returning::ModifiedOld => "UPDATED_OLD",
-        Returning::AllNew => "ALL_NEW",
-        Returning::ModifiedNew => "UPDATED_NEW",
+        ReturningClause::AllOld => "ALL_OLD",
+        ReturningClause::ModifiedOld => "UPDATED_OLD",
+        ReturningClause::AllNew => "ALL_NEW",
+        ReturningClause::ModifiedNew => "UPDATED_NEW",
     });
     touched.returns(returned, on_failure);
 }
 
-fn describe_select(statement: &Select, keys: &KeySchema, touched: &mut Touched) {
+fn describe_select(
+    statement: &SelectStatement,
+    keys: &KeySchema,
+    touched: &mut ConditionKeyValues,
+) {
     touched.paths(statement.condition.attributes());
     touched.paths(
         statement
@@ -120,15 +129,15 @@ fn describe_select(statement: &Select, keys: &KeySchema, touched: &mut Touched) 
     touched.select(statement.columns.is_some(), statement.index.as_deref());
     let plan = select::plan(&statement.condition, keys);
     touched.key(
-        keys::dynamodb::FullTableScan,
-        matches!(plan, Ok(KeyPlan::Scan)),
+        condition_keys::dynamodb::FullTableScan,
+        matches!(plan, Ok(KeyAccessPlan::Scan)),
     );
     match plan {
-        Ok(KeyPlan::Items { keys, .. }) => touched.items = keys,
-        Ok(KeyPlan::Partitions { queries, .. }) => touched
+        Ok(KeyAccessPlan::Items { keys, .. }) => touched.items = keys,
+        Ok(KeyAccessPlan::Partitions { queries, .. }) => touched
             .items
             .extend(queries.into_iter().map(|query| Item::from_iter(query.hash))),
-        Ok(KeyPlan::Scan) => {}
+        Ok(KeyAccessPlan::Scan) => {}
         Err(_) => touched.is_unknown = true,
     }
 }

@@ -1,47 +1,50 @@
 //! Executes a SELECT as key lookups, as queries, or as a full scan.
 
-use quorate_dynamo_lang::partiql::{KeyPlan, NamedItem, Naming, Select, named_item, plan_keys};
+use quorate_dynamo_lang::partiql::{
+    AllowedKeyOperators, KeyAccessPlan, SelectStatement, SingleItemTarget, named_item, plan_keys,
+};
 use quorate_dynamo_lang::{
-    AttributeValue, Condition, Item, KeyCondition, KeySchema, Path, Projection, SortCondition,
+    AttributeValue, Condition, DocumentPath, Item, KeyCondition, KeySchema, Projection,
+    SortCondition,
 };
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::capacity::{Consumed, Units};
+use crate::api::items::consumed_capacity::{CapacityUnits, ConsumedCapacity};
 use crate::api::items::get::fetch;
-use crate::api::items::pages::{PAGE_BYTES_MAX, Pages, Searched};
-use crate::api::items::search::cost;
-use crate::api::items::selection::{Selection, holds, select_of};
-use crate::api::items::source::{Rows, Source};
-use crate::api::items::{admission, get, start_key, target};
-use crate::api::partiql::order::{Order, arrange};
-use crate::api::partiql::token::Place;
+use crate::api::items::pages::{PAGE_BYTES_MAX, QueryOrScanPage, ResultPageReader};
+use crate::api::items::query_and_scan::cost;
+use crate::api::items::read_source::{QueryOrScanSource, TableOrIndexKind};
+use crate::api::items::selection::{AttributeSelection, holds, select_of};
+use crate::api::items::{admission, get, start_key, table_lookup};
+use crate::api::partiql::next_token::SelectPagePosition;
+use crate::api::partiql::order_by::{OrderByDirections, arrange};
 use crate::api::partiql::write::key_type_mismatch;
-use crate::messages::Freshness;
+use crate::messages::ReadConsistency;
 use crate::model::{HashRange, TableRecord};
 
 /// The request parameters that control how a PartiQL SELECT reads: its consistency, limit and starting position.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Options {
+pub(super) struct SelectOptions {
     pub(super) consistent: Option<bool>,
     /// How many items are read at most.
     pub(super) limit: Option<u32>,
     /// The position at which the previous page of results ended.
-    pub(super) from: Place,
+    pub(super) from: SelectPagePosition,
 }
 
 /// One page of a SELECT's results.
 #[derive(Debug, Default)]
-pub(super) struct Found {
+pub(super) struct SelectPage {
     pub(super) items: Vec<Item>,
     /// Where the next page begins.
-    pub(super) next: Option<Place>,
-    pub(super) consumed: Consumed,
+    pub(super) next: Option<SelectPagePosition>,
+    pub(super) consumed: ConsumedCapacity,
     read: u64,
     bytes: u64,
 }
 
-impl Found {
+impl SelectPage {
     fn is_full(&self, limit: Option<u32>) -> bool {
         self.bytes >= PAGE_BYTES_MAX || limit.is_some_and(|limit| self.read >= u64::from(limit))
     }
@@ -54,18 +57,18 @@ impl Found {
 
 /// Executes a SELECT, and returns one page of its results.
 pub(super) async fn run(
-    context: &Context<'_>,
-    select: &Select,
-    options: Options,
-) -> Result<Found, ApiError> {
-    let table = target::table(context, &select.table)?;
+    context: &RequestContext<'_>,
+    select: &SelectStatement,
+    options: SelectOptions,
+) -> Result<SelectPage, ApiError> {
+    let table = table_lookup::table(context, &select.table)?;
     let source = source(&table.table.record, select.index.as_deref())?;
     let freshness = freshness(&source, options.consistent)?;
     let mut plan = plan(&select.condition, &source.keys)?;
     let order = arrange(select, &source.keys, &mut plan)?;
     check_values(&plan, &source.keys)?;
     refuse_unprojected(&plan, &source)?;
-    let reading = Reading {
+    let reading = SelectExecution {
         context,
         select,
         selection: select_of(None, &source, paths(select))?,
@@ -74,10 +77,10 @@ pub(super) async fn run(
         order,
         limit: options.limit,
     };
-    let strong = freshness == Freshness::Strong;
+    let strong = freshness == ReadConsistency::Strong;
     let only_key = |name: &str| match &plan {
-        KeyPlan::Items { keys, .. } if keys.len() == 1 => keys[0].get(name),
-        KeyPlan::Partitions { queries, .. } if queries.len() == 1 => {
+        KeyAccessPlan::Items { keys, .. } if keys.len() == 1 => keys[0].get(name),
+        KeyAccessPlan::Partitions { queries, .. } if queries.len() == 1 => {
             admission::partition_key(&queries[0], name)
         }
         _ => None,
@@ -100,18 +103,18 @@ pub(super) async fn run(
 /// # Errors
 /// If IN lists name too many items. The message is `unnamed` if the WHERE clause is not exactly a key.
 pub(super) fn one_item(
-    select: &Select,
+    select: &SelectStatement,
     keys: &KeySchema,
     unnamed: &str,
-) -> Result<NamedItem, ApiError> {
+) -> Result<SingleItemTarget, ApiError> {
     plan(&select.condition, keys)?;
     let names = keys.attributes().map(|(name, _)| name);
-    named_item(&select.condition, names, Naming::OneValue)
+    named_item(&select.condition, names, AllowedKeyOperators::OneValue)
         .filter(|named| named.rest.is_empty() && select.order_by.is_empty())
         .ok_or_else(|| ApiError::validation(unnamed))
 }
 
-pub(super) fn plan(condition: &Condition, keys: &KeySchema) -> Result<KeyPlan, ApiError> {
+pub(super) fn plan(condition: &Condition, keys: &KeySchema) -> Result<KeyAccessPlan, ApiError> {
     let names = |of: &[(String, _)]| of.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>();
     Ok(plan_keys(
         condition,
@@ -121,7 +124,10 @@ pub(super) fn plan(condition: &Condition, keys: &KeySchema) -> Result<KeyPlan, A
 }
 
 /// The table or index that a SELECT reads. Its error messages differ from Query's.
-fn source<'a>(record: &'a TableRecord, index: Option<&str>) -> Result<Source<'a>, ApiError> {
+fn source<'a>(
+    record: &'a TableRecord,
+    index: Option<&str>,
+) -> Result<QueryOrScanSource<'a>, ApiError> {
     let known = |name: &str| {
         record.local_indexes.iter().any(|i| i.name == name)
             || record.global_indexes.iter().any(|i| i.name == name)
@@ -131,12 +137,17 @@ fn source<'a>(record: &'a TableRecord, index: Option<&str>) -> Result<Source<'a>
             "The table does not have the specified index",
         ));
     }
-    Source::find(record, index)
+    QueryOrScanSource::find(record, index)
 }
 
-fn freshness(source: &Source<'_>, consistent: Option<bool>) -> Result<Freshness, ApiError> {
+fn freshness(
+    source: &QueryOrScanSource<'_>,
+    consistent: Option<bool>,
+) -> Result<ReadConsistency, ApiError> {
     let freshness = get::freshness(consistent);
-    if freshness == Freshness::Strong && matches!(source.rows, Rows::Global { .. }) {
+    if freshness == ReadConsistency::Strong
+        && matches!(source.rows, TableOrIndexKind::Global { .. })
+    {
         return Err(ApiError::validation(
             "Strongly consistent read is not supported on Global Secondary Indexes",
         ));
@@ -146,7 +157,7 @@ fn freshness(source: &Source<'_>, consistent: Option<bool>) -> Result<Freshness,
 
 /// The top-level attributes that the SELECT's columns need. Nested paths are extracted afterwards, so list indexes refer to the
 /// whole list.
-fn paths(select: &Select) -> Option<Projection> {
+fn paths(select: &SelectStatement) -> Option<Projection> {
     let columns = select.columns.as_ref()?;
     let mut names: Vec<&str> = Vec::new();
     for column in columns {
@@ -155,11 +166,13 @@ fn paths(select: &Select) -> Option<Projection> {
             names.push(name);
         }
     }
-    Some(Projection::of(names.into_iter().map(Path::top).collect()))
+    Some(Projection::of(
+        names.into_iter().map(DocumentPath::top).collect(),
+    ))
 }
 
 /// Checks that the values given for key attributes have those attributes' types.
-fn check_values(plan: &KeyPlan, keys: &KeySchema) -> Result<(), ApiError> {
+fn check_values(plan: &KeyAccessPlan, keys: &KeySchema) -> Result<(), ApiError> {
     let check = |name: &str, value: &AttributeValue| {
         let kind = keys.attributes().find(|(n, _)| *n == name);
         if kind.is_none_or(|(_, kind)| kind.matches(value)) {
@@ -168,12 +181,12 @@ fn check_values(plan: &KeyPlan, keys: &KeySchema) -> Result<(), ApiError> {
         Err(key_type_mismatch(name))
     };
     match plan {
-        KeyPlan::Scan => Ok(()),
-        KeyPlan::Items { keys, .. } => keys
+        KeyAccessPlan::Scan => Ok(()),
+        KeyAccessPlan::Items { keys, .. } => keys
             .iter()
             .flatten()
             .try_for_each(|(name, value)| check(name, value)),
-        KeyPlan::Partitions { queries, .. } => queries.iter().try_for_each(|query| {
+        KeyAccessPlan::Partitions { queries, .. } => queries.iter().try_for_each(|query| {
             let single = query.hash.iter().chain(&query.range_equals);
             single
                 .into_iter()
@@ -187,14 +200,17 @@ fn check_values(plan: &KeyPlan, keys: &KeySchema) -> Result<(), ApiError> {
 }
 
 /// Refuses a keyed read of an index that filters on unprojected attributes. A scan with such a filter just finds nothing.
-fn refuse_unprojected(plan: &KeyPlan, source: &Source<'_>) -> Result<(), ApiError> {
-    let (KeyPlan::Items { rest, .. } | KeyPlan::Partitions { rest, .. }) = plan else {
+fn refuse_unprojected(
+    plan: &KeyAccessPlan,
+    source: &QueryOrScanSource<'_>,
+) -> Result<(), ApiError> {
+    let (KeyAccessPlan::Items { rest, .. } | KeyAccessPlan::Partitions { rest, .. }) = plan else {
         return Ok(());
     };
-    let (Rows::Local {
+    let (TableOrIndexKind::Local {
         name, projection, ..
     }
-    | Rows::Global {
+    | TableOrIndexKind::Global {
         name, projection, ..
     }) = source.rows
     else {
@@ -217,7 +233,7 @@ fn refuse_unprojected(plan: &KeyPlan, source: &Source<'_>) -> Result<(), ApiErro
 }
 
 /// The key condition that matches the index rows with exactly this key.
-fn exactly(key: &Item, keys: &KeySchema) -> KeyCondition {
+fn exact_key_condition(key: &Item, keys: &KeySchema) -> KeyCondition {
     let pick = |names: &[(String, _)]| -> Vec<(String, AttributeValue)> {
         let value = |(name, _): &(String, _)| Some((name.clone(), key.get(name)?.clone()));
         names.iter().filter_map(value).collect()
@@ -232,31 +248,35 @@ fn exactly(key: &Item, keys: &KeySchema) -> KeyCondition {
 }
 
 /// A SELECT under way.
-struct Reading<'a> {
-    context: &'a Context<'a>,
-    select: &'a Select,
-    source: &'a Source<'a>,
-    selection: Selection,
-    freshness: Freshness,
-    order: Order,
+struct SelectExecution<'a> {
+    context: &'a RequestContext<'a>,
+    select: &'a SelectStatement,
+    source: &'a QueryOrScanSource<'a>,
+    selection: AttributeSelection,
+    freshness: ReadConsistency,
+    order: OrderByDirections,
     limit: Option<u32>,
 }
 
-impl Reading<'_> {
-    async fn carry_out(&self, plan: KeyPlan, from: Place) -> Result<Found, ApiError> {
+impl SelectExecution<'_> {
+    async fn carry_out(
+        &self,
+        plan: KeyAccessPlan,
+        from: SelectPagePosition,
+    ) -> Result<SelectPage, ApiError> {
         match plan {
-            KeyPlan::Items { keys, rest } if self.source.rows == Rows::Table => {
+            KeyAccessPlan::Items { keys, rest } if self.source.rows == TableOrIndexKind::Table => {
                 self.items(keys, &rest, from).await
             }
-            KeyPlan::Items { keys, rest } => {
+            KeyAccessPlan::Items { keys, rest } => {
                 let queries = keys
                     .iter()
-                    .map(|key| exactly(key, &self.source.keys))
+                    .map(|key| exact_key_condition(key, &self.source.keys))
                     .collect();
                 self.queries(queries, rest, from).await
             }
-            KeyPlan::Partitions { queries, rest } => self.queries(queries, rest, from).await,
-            KeyPlan::Scan => self.scan(from).await,
+            KeyAccessPlan::Partitions { queries, rest } => self.queries(queries, rest, from).await,
+            KeyAccessPlan::Scan => self.scan(from).await,
         }
     }
 
@@ -266,17 +286,17 @@ impl Reading<'_> {
         &self,
         keys: Vec<Item>,
         rest: &Condition,
-        from: Place,
-    ) -> Result<Found, ApiError> {
+        from: SelectPagePosition,
+    ) -> Result<SelectPage, ApiError> {
         let schema = &self.source.base;
-        let mut found = Found::default();
+        let mut found = SelectPage::default();
         let count = keys.len();
         for (number, key) in keys.into_iter().enumerate().skip(from.done) {
             schema.check_key(&key)?;
-            let to = target::of_key(&self.select.table, schema, &key)?;
+            let to = table_lookup::of_key(&self.select.table, schema, &key)?;
             let (item, bytes) = fetch(self.context, to, key, None, self.freshness).await?;
-            let units = Units::read(bytes, self.freshness == Freshness::Strong);
-            found.consumed.add(&Consumed::of_table(units));
+            let units = CapacityUnits::read(bytes, self.freshness == ReadConsistency::Strong);
+            found.consumed.add(&ConsumedCapacity::of_table(units));
             found.read += 1;
             found.bytes += bytes;
             let wanted = item.filter(|item| rest.eval(Some(item)));
@@ -284,7 +304,7 @@ impl Reading<'_> {
                 .items
                 .extend(wanted.map(|item| self.select.project(&item)));
             if number + 1 < count && found.is_full(self.limit) {
-                found.next = Some(Place {
+                found.next = Some(SelectPagePosition {
                     done: number + 1,
                     last: None,
                 });
@@ -299,9 +319,9 @@ impl Reading<'_> {
         &self,
         queries: Vec<KeyCondition>,
         rest: Condition,
-        from: Place,
-    ) -> Result<Found, ApiError> {
-        let mut found = Found::default();
+        from: SelectPagePosition,
+    ) -> Result<SelectPage, ApiError> {
+        let mut found = SelectPage::default();
         let mut start = from.last;
         let count = queries.len();
         for (number, query) in queries.into_iter().enumerate().skip(from.done) {
@@ -313,11 +333,11 @@ impl Reading<'_> {
             let last = searched.last.clone();
             self.take(&mut found, searched);
             let place = match last {
-                Some(last) => Place {
+                Some(last) => SelectPagePosition {
                     done: number,
                     last: Some(last),
                 },
-                None => Place {
+                None => SelectPagePosition {
                     done: number + 1,
                     last: None,
                 },
@@ -332,24 +352,24 @@ impl Reading<'_> {
     }
 
     /// Runs a scan, and returns a page of results.
-    async fn scan(&self, from: Place) -> Result<Found, ApiError> {
+    async fn scan(&self, from: SelectPagePosition) -> Result<SelectPage, ApiError> {
         start_key::check(self.source, from.last.as_ref())?;
         let pages = self.pages(self.select.condition.clone(), self.limit);
         let searched = pages.scan(HashRange::ALL, from.last).await?;
-        let next = searched.last.clone().map(|last| Place {
+        let next = searched.last.clone().map(|last| SelectPagePosition {
             done: 0,
             last: Some(last),
         });
-        let mut found = Found {
+        let mut found = SelectPage {
             next,
-            ..Found::default()
+            ..SelectPage::default()
         };
         self.take(&mut found, searched);
         Ok(found)
     }
 
-    fn pages(&self, filter: Condition, limit: Option<u32>) -> Pages<'_> {
-        Pages {
+    fn pages(&self, filter: Condition, limit: Option<u32>) -> ResultPageReader<'_> {
+        ResultPageReader {
             context: self.context,
             name: &self.select.table,
             source: self.source,
@@ -360,7 +380,7 @@ impl Reading<'_> {
         }
     }
 
-    fn take(&self, found: &mut Found, searched: Searched) {
+    fn take(&self, found: &mut SelectPage, searched: QueryOrScanPage) {
         let consumed = cost(self.source, self.freshness, &searched);
         found.consumed.add(&consumed);
         found.read += searched.scanned;

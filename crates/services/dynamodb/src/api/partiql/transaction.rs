@@ -6,48 +6,52 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
-use quorate_dynamo_lang::partiql::{Select, Statement};
+use quorate_dynamo_lang::partiql::{PartiqlStatement, SelectStatement};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::answer::{body, item_value};
-use crate::api::items::cancellation::{Reasons, cancel_for};
-use crate::api::items::capacity::{Consumed, Report, Side, Units};
-use crate::api::items::coordinator::Action;
-use crate::api::items::fingerprint::request_token;
+use crate::api::items::cancellation::{CancellationReasons, cancel_for};
+use crate::api::items::consumed_capacity::{
+    CapacityDetailLevel, CapacityKind, CapacityUnits, ConsumedCapacity,
+};
 use crate::api::items::input::read;
-use crate::api::items::target;
-use crate::api::items::transact_get::{Wanted, check_distinct, snapshot};
-use crate::api::items::transact_write::{Planned, admit, check_together, execute};
-use crate::api::partiql::input::{TransactionInput, shows_old, values};
+use crate::api::items::request_fingerprint::request_token;
+use crate::api::items::response::{body, item_value};
+use crate::api::items::table_lookup;
+use crate::api::items::transact_get::{PlannedTransactGet, check_distinct, snapshot};
+use crate::api::items::transact_write::{PlannedTransactWrite, admit, check_together, execute};
+use crate::api::items::transaction_coordinator::TransactionAction;
+use crate::api::partiql::input::{ExecuteTransactionInput, shows_old, values};
 use crate::api::partiql::select::one_item;
-use crate::api::partiql::write::{DUPLICATE, Within, Write, existing, returning, table};
-use crate::ledger::RequestToken;
+use crate::api::partiql::write::{
+    DUPLICATE, StatementRequestKind, StatementWrite, existing, returning, table,
+};
 use crate::routing::TableRoute;
+use crate::transaction_ledger::RequestToken;
 
 const NOT_BY_KEY: &str =
     "Select statements within ExecuteTransaction must specify the primary key in the where clause.";
 
 /// One statement of a transaction, with its table if that exists.
-struct Member {
-    statement: Statement,
+struct TransactionStatement {
+    statement: PartiqlStatement,
     table: Result<Arc<TableRoute>, ApiError>,
     show_old: bool,
 }
 
 pub(super) async fn execute_transaction(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     bytes: &Bytes,
 ) -> Result<Vec<u8>, ApiError> {
-    let input: TransactionInput = read(bytes)?;
+    let input: ExecuteTransactionInput = read(bytes)?;
     input.check()?;
-    let report = Report::of(input.return_consumed_capacity.as_deref());
+    let report = CapacityDetailLevel::of(input.return_consumed_capacity.as_deref());
     let mut members = Vec::new();
     for (number, one) in input.transact_statements.into_iter().flatten().enumerate() {
         let text = one.statement.unwrap_or_default();
-        let statement = Statement::parse(&text, &values(one.parameters))
+        let statement = PartiqlStatement::parse(&text, &values(one.parameters))
             .map_err(|e| failed(number, e.into()))?;
-        members.push(Member {
+        members.push(TransactionStatement {
             table: table(context, statement.table()),
             statement,
             show_old: shows_old(one.return_values_on_condition_check_failure.as_deref()),
@@ -80,7 +84,7 @@ fn failed(number: usize, mut e: ApiError) -> ApiError {
 }
 
 /// Rejects a PartiQL statement that transactions do not allow. A statement whose table does not exist is not checked.
-fn check(member: &Member) -> Result<(), ApiError> {
+fn check(member: &TransactionStatement) -> Result<(), ApiError> {
     let Ok(table) = &member.table else {
         return Ok(());
     };
@@ -91,11 +95,11 @@ fn check(member: &Member) -> Result<(), ApiError> {
     }
     let schema = table.table.record.schema();
     match &member.statement {
-        Statement::Select(select) if select.index.is_some() => Err(ApiError::validation(
+        PartiqlStatement::Select(select) if select.index.is_some() => Err(ApiError::validation(
             "Reads on indices are not supported within transactions.",
         )),
-        Statement::Select(select) => one_item(select, &schema, NOT_BY_KEY).map(|_| ()),
-        Statement::Exists(select) => {
+        PartiqlStatement::Select(select) => one_item(select, &schema, NOT_BY_KEY).map(|_| ()),
+        PartiqlStatement::Exists(select) => {
             let names: Vec<&str> = schema.attributes().map(|(name, _)| name).collect();
             existing(select, &names).map(|_| ()).ok_or_else(|| {
                 ApiError::validation(
@@ -108,12 +112,12 @@ fn check(member: &Member) -> Result<(), ApiError> {
 }
 
 async fn read_all(
-    context: &Context<'_>,
-    members: Vec<Member>,
-    report: Report,
+    context: &RequestContext<'_>,
+    members: Vec<TransactionStatement>,
+    report: CapacityDetailLevel,
 ) -> Result<Vec<u8>, ApiError> {
-    let mut reasons = Reasons::new();
-    let mut wanted: Vec<(Select, Wanted)> = Vec::new();
+    let mut reasons = CancellationReasons::new();
+    let mut wanted: Vec<(SelectStatement, PlannedTransactGet)> = Vec::new();
     for member in members {
         match want(member) {
             Ok(one) => {
@@ -124,31 +128,32 @@ async fn read_all(
         }
     }
     cancel_for(&reasons)?;
-    let (selects, wanted): (Vec<Select>, Vec<Wanted>) = wanted.into_iter().unzip();
+    let (selects, wanted): (Vec<SelectStatement>, Vec<PlannedTransactGet>) =
+        wanted.into_iter().unzip();
     check_distinct(&wanted)?;
     let found = snapshot(context, &wanted).await?;
-    let mut by_table: BTreeMap<String, Consumed> = BTreeMap::new();
+    let mut by_table: BTreeMap<String, ConsumedCapacity> = BTreeMap::new();
     let mut responses = Vec::with_capacity(found.len());
     for (select, found) in selects.iter().zip(&found) {
-        let cost = Consumed::of_table(Units::read(found.bytes, true)).doubled();
+        let cost = ConsumedCapacity::of_table(CapacityUnits::read(found.bytes, true)).doubled();
         by_table.entry(select.table.clone()).or_default().add(&cost);
         responses.push(match &found.item {
             Some(item) => json!({"Item": item_value(&select.project(item))}),
             None => json!({}),
         });
     }
-    Ok(answer(responses, &by_table, report, Side::Read))
+    Ok(answer(responses, &by_table, report, CapacityKind::Read))
 }
 
-fn want(member: Member) -> Result<(Select, Wanted), ApiError> {
+fn want(member: TransactionStatement) -> Result<(SelectStatement, PlannedTransactGet), ApiError> {
     let schema = member.table?.table.record.schema();
-    let Statement::Select(select) = member.statement else {
+    let PartiqlStatement::Select(select) = member.statement else {
         return Err(ApiError::internal("Only a SELECT reads"));
     };
     let key = one_item(&select, &schema, NOT_BY_KEY)?.key;
     schema.check_key(&key)?;
-    let wanted = Wanted {
-        position: target::of_key(&select.table, &schema, &key)?,
+    let wanted = PlannedTransactGet {
+        position: table_lookup::of_key(&select.table, &schema, &key)?,
         key,
         projection: None,
     };
@@ -156,26 +161,26 @@ fn want(member: Member) -> Result<(Select, Wanted), ApiError> {
 }
 
 async fn write_all(
-    context: &Context<'_>,
-    members: Vec<Member>,
+    context: &RequestContext<'_>,
+    members: Vec<TransactionStatement>,
     token: Option<&RequestToken>,
-    report: Report,
+    report: CapacityDetailLevel,
 ) -> Result<Vec<u8>, ApiError> {
-    let mut reasons = Reasons::new();
-    let mut planned: Vec<Planned> = Vec::new();
+    let mut reasons = CancellationReasons::new();
+    let mut planned: Vec<PlannedTransactWrite> = Vec::new();
     let mut inserts = Vec::new();
     for member in members {
         let show_old = member.show_old;
-        let write = member
-            .table
-            .and_then(|table| Write::plan(table, member.statement, Within::Transaction));
+        let write = member.table.and_then(|table| {
+            StatementWrite::plan(table, member.statement, StatementRequestKind::Transaction)
+        });
         reasons.push(match write {
             Ok(write) => {
                 inserts.push(write.inserts);
-                planned.push(Planned {
+                planned.push(PlannedTransactWrite {
                     table: write.table,
                     key: write.key,
-                    action: Action {
+                    action: TransactionAction {
                         position: write.to,
                         write: write.op,
                         show_old,
@@ -192,7 +197,7 @@ async fn write_all(
     let executed = execute(context, &planned, token)
         .await
         .map_err(|e| with_duplicate_errors(e, &inserts))?;
-    let mut by_table: BTreeMap<String, Consumed> = BTreeMap::new();
+    let mut by_table: BTreeMap<String, ConsumedCapacity> = BTreeMap::new();
     for ((one, answer), admitted) in planned.iter().zip(&executed.answers).zip(admitted) {
         let record = &one.table.table.record;
         let cost = executed.cost(record, answer);
@@ -228,13 +233,13 @@ fn with_duplicate_errors(mut e: ApiError, inserts: &[bool]) -> ApiError {
 
 fn answer(
     responses: Vec<Value>,
-    by_table: &BTreeMap<String, Consumed>,
-    report: Report,
-    side: Side,
+    by_table: &BTreeMap<String, ConsumedCapacity>,
+    report: CapacityDetailLevel,
+    side: CapacityKind,
 ) -> Vec<u8> {
     let mut output = Map::new();
     output.insert(String::from("Responses"), Value::Array(responses));
-    if report != Report::None {
+    if report != CapacityDetailLevel::None {
         let capacity = by_table
             .iter()
             .filter_map(|(name, consumed)| consumed.json(name, report, Some(side)))

@@ -2,49 +2,52 @@
 
 use std::sync::Arc;
 
-use quorate_dynamo_lang::partiql::{NamedItem, Naming, Returning, Select, Statement, named_item};
+use quorate_dynamo_lang::partiql::{
+    AllowedKeyOperators, PartiqlStatement, ReturningClause, SelectStatement, SingleItemTarget,
+    named_item,
+};
 use quorate_dynamo_lang::{Condition, Item, KeySchema};
 use quorate_dynamo_store::{WriteAnswer, WriteOp};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::answer::refused_write;
-use crate::api::items::target;
+use crate::api::items::response::refused_write;
+use crate::api::items::table_lookup;
 use crate::api::items::write::check_against;
-use crate::api::partiql::call::Call;
-use crate::messages::{Answer, NotWritten, Op};
-use crate::routing::{Position, RouteError, TableRoute};
+use crate::api::partiql::partition_call::StatementPartitionCall;
+use crate::messages::{PartitionOp, PartitionResponse, WriteRejection};
+use crate::routing::{RouteError, TableHashPosition, TableRoute};
 
 /// The single-item write that a PartiQL statement requests, validated against its table.
 #[derive(Clone)]
-pub(super) struct Write {
+pub(super) struct StatementWrite {
     pub(super) table: Arc<TableRoute>,
     pub(super) name: String,
     pub(super) key: Item,
-    pub(super) to: Position,
+    pub(super) to: TableHashPosition,
     pub(super) op: WriteOp,
     pub(super) inserts: bool,
-    returning: Option<Returning>,
+    returning: Option<ReturningClause>,
 }
 
-impl Write {
+impl StatementWrite {
     /// Plans the single-item write of any statement other than SELECT.
     ///
     /// # Errors
     /// Validation errors, with AWS's messages.
     pub(super) fn plan(
         table: Arc<TableRoute>,
-        statement: Statement,
-        within: Within,
-    ) -> Result<Write, ApiError> {
+        statement: PartiqlStatement,
+        within: StatementRequestKind,
+    ) -> Result<StatementWrite, ApiError> {
         let record = &table.table.record;
         let schema = record.schema();
         let names: Vec<&str> = schema.attributes().map(|(name, _)| name).collect();
         let name = statement.table().to_owned();
-        let inserts = matches!(statement, Statement::Insert(_));
+        let inserts = matches!(statement, PartiqlStatement::Insert(_));
         let returning = returning(&statement);
-        let op = write_op(statement, &names, within.unnamed())?;
-        if within == Within::Statement {
+        let op = write_op(statement, &names, within.incomplete_key_message())?;
+        if within == StatementRequestKind::Statement {
             let given = match &op {
                 WriteOp::Put { item, .. } => item,
                 other => other.key(),
@@ -53,8 +56,8 @@ impl Write {
         }
         check_against(record, &schema, &op)?;
         let key = schema.key_of(op.key());
-        let to = target::of_key(&name, &schema, &key)?;
-        Ok(Write {
+        let to = table_lookup::of_key(&name, &schema, &key)?;
+        Ok(StatementWrite {
             table,
             name,
             key,
@@ -66,10 +69,10 @@ impl Write {
     }
 
     /// The partition call that executes this write.
-    pub(super) fn call(&self, show_old: bool) -> Call {
-        Call {
+    pub(super) fn call(&self, show_old: bool) -> StatementPartitionCall {
+        StatementPartitionCall {
             to: self.to.clone(),
-            op: Op::Write {
+            op: PartitionOp::Write {
                 write: Box::new(self.op.clone()),
                 images: self.returning.is_some() || show_old,
             },
@@ -81,13 +84,19 @@ impl Write {
     ///
     /// # Errors
     /// When the write was refused.
-    pub(super) fn outcome(&self, answer: Answer, show_old: bool) -> Result<WriteAnswer, ApiError> {
+    pub(super) fn outcome(
+        &self,
+        answer: PartitionResponse,
+        show_old: bool,
+    ) -> Result<WriteAnswer, ApiError> {
         match answer {
-            Answer::Wrote(answer) => Ok(*answer),
-            Answer::NotWritten(NotWritten::ConditionFailed { .. }) if self.inserts => {
+            PartitionResponse::Wrote(answer) => Ok(*answer),
+            PartitionResponse::NotWritten(WriteRejection::ConditionFailed { .. })
+                if self.inserts =>
+            {
                 Err(ApiError::dynamodb("DuplicateItemException", DUPLICATE))
             }
-            Answer::NotWritten(e) => Err(refused_write(e, show_old)),
+            PartitionResponse::NotWritten(e) => Err(refused_write(e, show_old)),
             _ => Err(RouteError::unexpected().into()),
         }
     }
@@ -95,10 +104,10 @@ impl Write {
     /// The attributes that the statement's RETURNING clause asks for; none if there are none to return.
     pub(super) fn returned(&self, answer: WriteAnswer) -> Option<Item> {
         match self.returning? {
-            Returning::AllOld => answer.old,
-            Returning::ModifiedOld => answer.updated_old,
-            Returning::AllNew => answer.new,
-            Returning::ModifiedNew => answer.updated_new,
+            ReturningClause::AllOld => answer.old,
+            ReturningClause::ModifiedOld => answer.updated_old,
+            ReturningClause::AllNew => answer.new,
+            ReturningClause::ModifiedNew => answer.updated_new,
         }
         .filter(|item| !item.is_empty())
     }
@@ -108,21 +117,23 @@ impl Write {
 pub(super) const DUPLICATE: &str = "Duplicate primary key exists in table";
 /// The kind of request that contains a write. AWS words key errors differently in a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Within {
+pub(super) enum StatementRequestKind {
     /// The PartiQL statement is in an `ExecuteStatement` or `BatchExecuteStatement` request.
     Statement,
     /// The PartiQL statement is in an `ExecuteTransaction` request.
     Transaction,
 }
 
-impl Within {
+impl StatementRequestKind {
     /// AWS's error message for a PartiQL write that does not specify the item's full primary key.
-    fn unnamed(self) -> &'static str {
+    fn incomplete_key_message(self) -> &'static str {
         match self {
-            Within::Statement => {
+            StatementRequestKind::Statement => {
                 "Where clause does not contain a mandatory equality on all key attributes"
             }
-            Within::Transaction => "The provided key element does not match the schema",
+            StatementRequestKind::Transaction => {
+                "The provided key element does not match the schema"
+            }
         }
     }
 }
@@ -146,45 +157,57 @@ pub(super) fn key_type_mismatch(name: &str) -> ApiError {
 }
 
 /// The statement's RETURNING clause, if it has one.
-pub(super) fn returning(statement: &Statement) -> Option<Returning> {
+pub(super) fn returning(statement: &PartiqlStatement) -> Option<ReturningClause> {
     match statement {
-        Statement::Update(update) => update.returning,
-        Statement::Delete(delete) => delete.returning,
-        Statement::Select(_) | Statement::Insert(_) | Statement::Exists(_) => None,
+        PartiqlStatement::Update(update) => update.returning,
+        PartiqlStatement::Delete(delete) => delete.returning,
+        PartiqlStatement::Select(_) | PartiqlStatement::Insert(_) | PartiqlStatement::Exists(_) => {
+            None
+        }
     }
 }
 
 /// Rejects any RETURNING clause of a DELETE other than ALL OLD.
-pub(super) fn check_returning(statement: &Statement) -> Result<(), ApiError> {
-    let deletes = matches!(statement, Statement::Delete(_));
+pub(super) fn check_returning(statement: &PartiqlStatement) -> Result<(), ApiError> {
+    let deletes = matches!(statement, PartiqlStatement::Delete(_));
     match returning(statement) {
-        Some(wrong) if deletes && wrong != Returning::AllOld => Err(ApiError::validation(format!(
-            "Invalid returning clause: RETURNING {}. Only RETURNING ALL OLD * is allowed in DELETE statements.",
-            wrong.text()
-        ))),
+        Some(wrong) if deletes && wrong != ReturningClause::AllOld => {
+            Err(ApiError::validation(format!(
+                "Invalid returning clause: RETURNING {}. Only RETURNING ALL OLD * is allowed in DELETE statements.",
+                wrong.text()
+            )))
+        }
         _ => Ok(()),
     }
 }
 
 /// Looks up the table that a PartiQL statement names.
-pub(super) fn table(context: &Context<'_>, name: &str) -> Result<Arc<TableRoute>, ApiError> {
-    target::table(context, name)
+pub(super) fn table(context: &RequestContext<'_>, name: &str) -> Result<Arc<TableRoute>, ApiError> {
+    table_lookup::table(context, name)
 }
 
 /// The item that a PartiQL EXISTS checks. None unless its WHERE clause has one full primary key and a further condition.
-pub(super) fn existing(select: &Select, names: &[&str]) -> Option<NamedItem> {
-    let named = named_item(&select.condition, names.iter().copied(), Naming::Equality);
+pub(super) fn existing(select: &SelectStatement, names: &[&str]) -> Option<SingleItemTarget> {
+    let named = named_item(
+        &select.condition,
+        names.iter().copied(),
+        AllowedKeyOperators::Equality,
+    );
     named.filter(|item| select.index.is_none() && !item.rest.is_empty())
 }
 
-fn write_op(statement: Statement, names: &[&str], unnamed: &str) -> Result<WriteOp, ApiError> {
+fn write_op(
+    statement: PartiqlStatement,
+    names: &[&str],
+    unnamed: &str,
+) -> Result<WriteOp, ApiError> {
     let hash = names.first().copied().unwrap_or_default();
     match statement {
-        Statement::Insert(insert) => Ok(WriteOp::Put {
+        PartiqlStatement::Insert(insert) => Ok(WriteOp::Put {
             item: insert.item,
             condition: Some(Condition::default().and_missing(hash)),
         }),
-        Statement::Update(update) => {
+        PartiqlStatement::Update(update) => {
             let named = one_item(&update.condition, names, unnamed)?;
             Ok(WriteOp::Update {
                 key: named.key,
@@ -192,7 +215,7 @@ fn write_op(statement: Statement, names: &[&str], unnamed: &str) -> Result<Write
                 condition: Some(named.rest.and_exists(hash)),
             })
         }
-        Statement::Delete(delete) => {
+        PartiqlStatement::Delete(delete) => {
             let named = one_item(&delete.condition, names, unnamed)?;
             // The non-key part of the WHERE clause must not fail for a missing item: a PartiQL DELETE of such an item is a no-op.
             let rest = named.rest.or_missing(hash);
@@ -201,20 +224,28 @@ fn write_op(statement: Statement, names: &[&str], unnamed: &str) -> Result<Write
                 condition: Some(rest).filter(|rest| !rest.is_empty()),
             })
         }
-        Statement::Exists(select) => {
+        PartiqlStatement::Exists(select) => {
             let named = existing(&select, names).ok_or_else(|| ApiError::validation(unnamed))?;
             Ok(WriteOp::Check {
                 key: named.key,
                 condition: named.rest,
             })
         }
-        Statement::Select(_) => Err(ApiError::internal("A SELECT does not write")),
+        PartiqlStatement::Select(_) => Err(ApiError::internal("A SELECT does not write")),
     }
 }
 
-fn one_item(condition: &Condition, names: &[&str], unnamed: &str) -> Result<NamedItem, ApiError> {
-    let named = named_item(condition, names.iter().copied(), Naming::Equality)
-        .ok_or_else(|| ApiError::validation(unnamed))?;
+fn one_item(
+    condition: &Condition,
+    names: &[&str],
+    unnamed: &str,
+) -> Result<SingleItemTarget, ApiError> {
+    let named = named_item(
+        condition,
+        names.iter().copied(),
+        AllowedKeyOperators::Equality,
+    )
+    .ok_or_else(|| ApiError::validation(unnamed))?;
     match named.doubtful.first() {
         None => Ok(named),
         Some(name) => Err(ApiError::validation(format!(
@@ -228,9 +259,14 @@ mod tests {
     use super::*;
 
     fn op(text: &str) -> Result<WriteOp, String> {
-        let statement = Statement::parse(text, &[]).unwrap();
+        let statement = PartiqlStatement::parse(text, &[]).unwrap();
         check_returning(&statement).map_err(|e| e.message)?;
-        write_op(statement, &["pk", "sk"], Within::Statement.unnamed()).map_err(|e| e.message)
+        write_op(
+            statement,
+            &["pk", "sk"],
+            StatementRequestKind::Statement.incomplete_key_message(),
+        )
+        .map_err(|e| e.message)
     }
 
     #[test]
@@ -242,7 +278,11 @@ mod tests {
             "DELETE FROM t WHERE pk IN [1] AND sk = 2",
             "DELETE FROM t WHERE pk = 1 AND sk = 2 OR a = 3",
         ] {
-            assert_eq!(op(text).unwrap_err(), Within::Statement.unnamed(), "{text}");
+            assert_eq!(
+                op(text).unwrap_err(),
+                StatementRequestKind::Statement.incomplete_key_message(),
+                "{text}"
+            );
         }
         assert_eq!(
             op("DELETE FROM t WHERE pk = 1 AND sk = 2 AND pk = 3").unwrap_err(),
@@ -260,7 +300,12 @@ mod tests {
         use quorate_dynamo_lang::ScalarType;
         let schema = KeySchema::of(("pk", ScalarType::N), Some(("sk", ScalarType::S)));
         let reported = |text: &str| {
-            let op = write_op(Statement::parse(text, &[]).unwrap(), &["pk", "sk"], "").unwrap();
+            let op = write_op(
+                PartiqlStatement::parse(text, &[]).unwrap(),
+                &["pk", "sk"],
+                "",
+            )
+            .unwrap();
             check_key_types(&schema, op.key()).map_err(|e| e.message)
         };
         assert_eq!(reported("DELETE FROM t WHERE pk = 1 AND sk = 'a'"), Ok(()));

@@ -1,25 +1,25 @@
 //! The permissions that operations on items need. A batch has its own IAM action. Each part of a transaction needs the action of
 //! its single-item operation.
 
-use quorate_wire::access::keys;
+use quorate_wire::access::condition_keys;
 use quorate_wire::model::Operations;
 use serde::Deserialize;
 
-use quorate_dynamo_lang::{Condition, ConditionKind, Placeholders, Projection, Update};
-use quorate_wire::access::{Depth, Need};
+use quorate_dynamo_lang::{Condition, ConditionKind, ParsedUpdate, Placeholders, Projection};
+use quorate_wire::access::{ContextDepth, RequiredPermission};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::get::projection;
 use crate::api::items::input::{
-    BatchGetInput, BatchWriteInput, GetInput, SearchInput, TransactGetInput, TransactWriteInput,
-    WriteInput, read,
+    BatchGetInput, BatchWriteInput, GetInput, QueryOrScanInput, TransactGetInput,
+    TransactWriteInput, WriteInput, read,
 };
-use crate::api::items::search::key_condition;
-use crate::api::items::source::Source;
+use crate::api::items::query_and_scan::key_condition;
+use crate::api::items::read_source::QueryOrScanSource;
 use crate::api::model::Op;
 use crate::api::partiql;
-use crate::api::permissions::{Subject, Touched, tables};
+use crate::api::permissions::{ConditionKeyValues, IamTableAccess, tables};
 
 /// The most tables in a batch, or actions in a transaction.
 const PARTS_MAX: usize = 100;
@@ -27,29 +27,29 @@ const PARTS_MAX: usize = 100;
 /// The few request parameters that suffice to evaluate most IAM policies. Parsing only these skips the item.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Head {
+struct AuthorizationParams {
     table_name: Option<String>,
     index_name: Option<String>,
     return_consumed_capacity: Option<String>,
 }
 
 pub(crate) fn needs(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     body: &[u8],
-    depth: Depth,
-) -> Result<Vec<Need>, ApiError> {
+    depth: ContextDepth,
+) -> Result<Vec<RequiredPermission>, ApiError> {
     let Some(operation) = Op::parse(context.operation) else {
         return Ok(Vec::new());
     };
     if operation == Op::GetItem
-        && depth < Depth::Keys
+        && depth < ContextDepth::Keys
         && let Some(need) = get_item(context, body, depth)?
     {
         return Ok(vec![need]);
     }
     let action = context.operation;
-    let head = read::<Head>(body)?;
-    let table = Subject {
+    let head = read::<AuthorizationParams>(body)?;
+    let table = IamTableAccess {
         action,
         table: head.table_name.as_deref(),
         index: None,
@@ -60,7 +60,7 @@ pub(crate) fn needs(
             vec![table.needs(context, depth, |_, touched| write(read(body)?, touched))?]
         }
         Op::Query | Op::Scan => {
-            let subject = Subject {
+            let subject = IamTableAccess {
                 index: head.index_name.as_deref(),
                 ..table
             };
@@ -86,7 +86,7 @@ pub(crate) fn needs(
     for need in needs.iter_mut().filter(|need| !need.keys.is_empty()) {
         let requested = head.return_consumed_capacity.as_deref().unwrap_or("NONE");
         *need = std::mem::take(need).key(
-            keys::dynamodb::ReturnConsumedCapacity,
+            condition_keys::dynamodb::ReturnConsumedCapacity,
             [format!("{requested:.16}")],
         );
     }
@@ -95,7 +95,11 @@ pub(crate) fn needs(
 
 /// The permissions that GetItem needs. Authorization overhead matters most for the cheapest operation, so its body is parsed only
 /// once.
-fn get_item(context: &Context<'_>, body: &[u8], depth: Depth) -> Result<Option<Need>, ApiError> {
+fn get_item(
+    context: &RequestContext<'_>,
+    body: &[u8],
+    depth: ContextDepth,
+) -> Result<Option<RequiredPermission>, ApiError> {
     let input: Box<GetInput> = Box::new(read(body)?);
     let Some(key) = &input.key else {
         return Ok(None);
@@ -106,8 +110,8 @@ fn get_item(context: &Context<'_>, body: &[u8], depth: Depth) -> Result<Option<N
     Ok(need)
 }
 
-fn on<'a>(action: &'a str, table: Option<&'a str>) -> Subject<'a> {
-    Subject {
+fn on<'a>(action: &'a str, table: Option<&'a str>) -> IamTableAccess<'a> {
+    IamTableAccess {
         action,
         table,
         index: None,
@@ -120,12 +124,12 @@ fn parts<T>(all: Option<impl IntoIterator<Item = T>>) -> impl Iterator<Item = T>
     all.into_iter().flatten().take(PARTS_MAX + 1)
 }
 
-fn project(projection: Option<Projection>, touched: &mut Touched) {
+fn project(projection: Option<Projection>, touched: &mut ConditionKeyValues) {
     touched.select(projection.is_some(), None);
     touched.paths(projection.iter().flat_map(Projection::paths));
 }
 
-fn get(input: GetInput, touched: &mut Touched) -> Result<(), ApiError> {
+fn get(input: GetInput, touched: &mut ConditionKeyValues) -> Result<(), ApiError> {
     project(
         projection(
             input.projection_expression.as_deref(),
@@ -138,13 +142,13 @@ fn get(input: GetInput, touched: &mut Touched) -> Result<(), ApiError> {
     Ok(())
 }
 
-fn write(input: WriteInput, touched: &mut Touched) -> Result<(), ApiError> {
+fn write(input: WriteInput, touched: &mut ConditionKeyValues) -> Result<(), ApiError> {
     let mut placeholders = Placeholders::new(
         input.expression_attribute_names,
         input.expression_attribute_values.map(|values| values.0),
     )?;
     if let Some(text) = &input.update_expression {
-        touched.paths(Update::parse(text, &mut placeholders)?.attributes());
+        touched.paths(ParsedUpdate::parse(text, &mut placeholders)?.attributes());
     }
     if let Some(text) = &input.condition_expression {
         touched.paths(
@@ -168,10 +172,10 @@ fn write(input: WriteInput, touched: &mut Touched) -> Result<(), ApiError> {
 }
 
 fn search(
-    mut input: SearchInput,
+    mut input: QueryOrScanInput,
     is_query: bool,
-    source: &Source<'_>,
-    touched: &mut Touched,
+    source: &QueryOrScanSource<'_>,
+    touched: &mut ConditionKeyValues,
 ) -> Result<(), ApiError> {
     let values = input
         .expression_attribute_values
@@ -203,7 +207,7 @@ fn search(
     }
     let is_projected = input.projection_expression.is_some() || input.attributes_to_get.is_some();
     match input.select {
-        Some(select) => touched.key(keys::dynamodb::Select, select),
+        Some(select) => touched.key(condition_keys::dynamodb::Select, select),
         None => touched.select(is_projected, input.index_name.as_deref()),
     }
     touched
@@ -221,10 +225,10 @@ fn search(
 }
 
 fn batch_get(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     input: BatchGetInput,
-    depth: Depth,
-) -> Result<Vec<Vec<Need>>, ApiError> {
+    depth: ContextDepth,
+) -> Result<Vec<Vec<RequiredPermission>>, ApiError> {
     let needs = parts(input.request_items).map(|(table, part)| {
         on("BatchGetItem", Some(&table)).needs(context, depth, |_, touched| {
             project(
@@ -243,10 +247,10 @@ fn batch_get(
 }
 
 fn batch_write(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     input: BatchWriteInput,
-    depth: Depth,
-) -> Result<Vec<Vec<Need>>, ApiError> {
+    depth: ContextDepth,
+) -> Result<Vec<Vec<RequiredPermission>>, ApiError> {
     let needs = parts(input.request_items).map(|(table, requests)| {
         on("BatchWriteItem", Some(&table)).needs(context, depth, |_, touched| {
             let items = parts(Some(requests)).flat_map(|it| {
@@ -263,10 +267,10 @@ fn batch_write(
 }
 
 fn transact_get(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     input: TransactGetInput,
-    depth: Depth,
-) -> Result<Vec<Vec<Need>>, ApiError> {
+    depth: ContextDepth,
+) -> Result<Vec<Vec<RequiredPermission>>, ApiError> {
     let gets = parts(input.transact_items).map(|part| part.get.unwrap_or_default());
     gets.map(|mut input| {
         on("GetItem", input.table_name.take().as_deref())
@@ -276,10 +280,10 @@ fn transact_get(
 }
 
 fn transact_write(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     input: TransactWriteInput,
-    depth: Depth,
-) -> Result<Vec<Vec<Need>>, ApiError> {
+    depth: ContextDepth,
+) -> Result<Vec<Vec<RequiredPermission>>, ApiError> {
     let all = input.transact_items.into_iter().flatten();
     let all = all.flat_map(|it| {
         [

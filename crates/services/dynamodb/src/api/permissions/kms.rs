@@ -2,26 +2,26 @@
 
 use quorate_base::Arn;
 use quorate_control::{CatalogError, View};
-use quorate_kms::Via;
-use quorate_wire::access::Need;
+use quorate_kms::CallingService;
+use quorate_wire::access::RequiredPermission;
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::model::TableRecord;
 
 /// A table as KMS's encryption context names it.
-pub(super) struct Encrypted<'a>([(&'a str, &'a str); 2]);
+pub(super) struct TableEncryptionContext<'a>([(&'a str, &'a str); 2]);
 
-impl<'a> Encrypted<'a> {
-    pub(super) fn new(table: &'a str, account: &'a str) -> Encrypted<'a> {
-        Encrypted([
+impl<'a> TableEncryptionContext<'a> {
+    pub(super) fn new(table: &'a str, account: &'a str) -> TableEncryptionContext<'a> {
+        TableEncryptionContext([
             ("aws:dynamodb:tableName", table),
             ("aws:dynamodb:subscriberId", account),
         ])
     }
 
-    pub(super) fn via(&self) -> Via<'_> {
-        Via {
+    pub(super) fn via(&self) -> CallingService<'_> {
+        CallingService {
             service: "dynamodb",
             context: &self.0,
         }
@@ -32,7 +32,7 @@ impl<'a> Encrypted<'a> {
         &self,
         view: &View,
         table: &TableRecord,
-    ) -> Result<Vec<Need>, CatalogError> {
+    ) -> Result<Vec<RequiredPermission>, CatalogError> {
         let own = self
             .via()
             .needs(view, table.sse_key_arn.as_deref(), &["Decrypt"])?;
@@ -60,9 +60,9 @@ impl<'a> Encrypted<'a> {
 
 /// Adds `kms:Decrypt` for each table that the required permissions name.
 pub(super) fn with_item_needs(
-    context: &Context<'_>,
-    mut needs: Vec<Need>,
-) -> Result<Vec<Need>, ApiError> {
+    context: &RequestContext<'_>,
+    mut needs: Vec<RequiredPermission>,
+) -> Result<Vec<RequiredPermission>, ApiError> {
     let mut added = Vec::new();
     let mut last = None;
     for name in needs
@@ -74,7 +74,7 @@ pub(super) fn with_item_needs(
             && route.table.record.sse_key_arn.is_some()
         {
             added.extend(
-                Encrypted::new(name, context.account.as_str())
+                TableEncryptionContext::new(name, context.account.as_str())
                     .decrypt(context.catalog().view(), &route.table.record)?,
             );
         }

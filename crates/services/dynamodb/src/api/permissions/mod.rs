@@ -6,9 +6,9 @@
 mod items;
 mod kms;
 mod resource;
-mod subject;
+mod table_access;
 mod tables;
 
 pub(super) use items::needs;
 pub use resource::complete;
-pub(super) use subject::{Subject, Touched};
+pub(super) use table_access::{ConditionKeyValues, IamTableAccess};

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use quorate_base::Arn;
 use quorate_control::{CatalogError, View};
-use quorate_wire::access::{Demand, Lookup, Need};
+use quorate_wire::access::{AllowRequirement, OwnerLookup, RequiredPermission};
 use quorate_wire::access::{Policy, PolicyKind};
 
-use super::kms::Encrypted;
+use super::kms::TableEncryptionContext;
 use crate::model::{Backup, TableRecord};
 
 /// Adds the IAM policy context of one of this region's tables or backups to a required permission. A table's resource policy covers
@@ -18,9 +18,9 @@ use crate::model::{Backup, TableRecord};
 pub fn complete(
     view: &View,
     arn: &Arn,
-    need: Need,
-    lookup: Lookup,
-) -> Result<Vec<Need>, CatalogError> {
+    need: RequiredPermission,
+    lookup: OwnerLookup,
+) -> Result<Vec<RequiredPermission>, CatalogError> {
     let path = arn.resource.strip_prefix("table/").unwrap_or_default();
     let (name, below) = path.split_once('/').unwrap_or((path, ""));
     let table = view.read::<TableRecord>(name)?.map(|stored| stored.record);
@@ -42,13 +42,13 @@ pub fn complete(
     let policy = tagged.resource_policy.as_ref().filter(|_| below.is_empty());
     let policy = policy.map(|text| Arc::new(Policy::stored(text, PolicyKind::Resource)));
     let mut needs = vec![need.resource_tags(&tagged.tags).under(policy)];
-    if lookup == Lookup::Data {
-        let on_key = Encrypted::new(name, arn.account.as_str())
+    if lookup == OwnerLookup::Data {
+        let on_key = TableEncryptionContext::new(name, arn.account.as_str())
             .decrypt(view, backup.as_ref().unwrap_or(tagged))?;
         needs.extend(
             on_key
                 .into_iter()
-                .map(|need| need.demanding(Demand::AllowIfStrict)),
+                .map(|need| need.demanding(AllowRequirement::AllowIfStrict)),
         );
     }
     Ok(needs)

@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_wire::access::{Demand, Lookup, Need, PolicyKind};
+use quorate_wire::access::{AllowRequirement, OwnerLookup, PolicyKind, RequiredPermission};
 use quorate_wire::model::Operations;
 use serde_json::Value;
 
 use quorate_base::Arn;
-use quorate_kms::Via;
+use quorate_kms::CallingService;
 use quorate_wire::access::with_tagging;
 
-use super::kms::{Encrypted, with_item_needs};
-use crate::api::context::Context;
+use super::kms::{TableEncryptionContext, with_item_needs};
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::items::input::read;
 use crate::api::model::{Op, member as m};
@@ -44,10 +44,10 @@ const RESOURCES: [&str; 10] = [
 ];
 
 pub(super) fn needs(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     operation: Op,
     body: &[u8],
-) -> Result<Vec<Need>, ApiError> {
+) -> Result<Vec<RequiredPermission>, ApiError> {
     if body.len() > BODY_BYTES_MAX {
         return Err(ApiError::too_large());
     }
@@ -61,13 +61,16 @@ pub(super) fn needs(
     let own = on(context, operation, named);
     Ok(match operation {
         Op::ListBackups => {
-            let backups = Need::new(own.action, own.resource + "/backup/*");
+            let backups = RequiredPermission::new(own.action, own.resource + "/backup/*");
             vec![
                 on(context, operation, "*"),
-                backups.demanding(Demand::Sufficient),
+                backups.demanding(AllowRequirement::Sufficient),
             ]
         }
-        Op::ListStreams => vec![Need::new(own.action, own.resource + "/stream/*")],
+        Op::ListStreams => vec![RequiredPermission::new(
+            own.action,
+            own.resource + "/stream/*",
+        )],
         Op::GetRecords => {
             let stream = iterated_stream(context, text(&body[m::ShardIterator]))?;
             with_item_needs(context, vec![on(context, operation, &stream)])?
@@ -76,17 +79,20 @@ pub(super) fn needs(
             let name = own.resource.rsplit('/').next().unwrap_or_default();
             let arn = format!("arn:aws:dynamodb::{}:global-table/{name}", context.account);
             let demand = match operation {
-                Op::CreateGlobalTable => Demand::AllowIfStrict,
-                _ => Demand::Sufficient,
+                Op::CreateGlobalTable => AllowRequirement::AllowIfStrict,
+                _ => AllowRequirement::Sufficient,
             };
-            let global = Need::new(&own.action, arn).demanding(demand);
+            let global = RequiredPermission::new(&own.action, arn).demanding(demand);
             vec![own, global]
         }
         Op::TagResource | Op::UntagResource => settings(own, &body),
         Op::PutResourcePolicy => vec![own.bringing(body[m::Policy].as_str(), PolicyKind::Resource)],
         Op::EnableKinesisStreamingDestination => {
             let mut needs = with_item_needs(context, vec![own])?;
-            needs.push(Need::new("kinesis:PutRecords", text(&body[m::StreamArn])));
+            needs.push(RequiredPermission::new(
+                "kinesis:PutRecords",
+                text(&body[m::StreamArn]),
+            ));
             needs
         }
         Op::DescribeContributorInsights | Op::UpdateContributorInsights => {
@@ -135,13 +141,13 @@ pub(super) fn needs(
             let mut needs = if is_live_here {
                 with_item_needs(context, vec![own])?
             } else {
-                vec![own.looked_up(Lookup::Data)]
+                vec![own.looked_up(OwnerLookup::Data)]
             };
             needs.push(target.clone());
             if operation == Op::RestoreTableFromBackup {
                 let own = target.for_action("dynamodb:RestoreTableFromBackup");
                 // AWS's reference lists the table, but SAM's policy for restores does without it.
-                needs.push(own.demanding(Demand::NoDeny));
+                needs.push(own.demanding(AllowRequirement::NoDeny));
             }
             needs.extend(FILLING.map(|action| step(&target, action)));
             needs.extend(attaching(
@@ -165,30 +171,30 @@ pub(super) fn needs(
 }
 
 /// The permission needed on a table, or on one of its subresources.
-fn on(context: &Context<'_>, operation: Op, named: &str) -> Need {
+fn on(context: &RequestContext<'_>, operation: Op, named: &str) -> RequiredPermission {
     let action = format!("dynamodb:{}", operation.name());
     let need = match named.parse::<Arn>() {
         Ok(arn) if arn.region != context.region.name => {
-            Need::new(action, named).in_resource_region()
+            RequiredPermission::new(action, named).in_resource_region()
         }
-        _ => Need::new(
+        _ => RequiredPermission::new(
             action,
             context.table_arn(named.split_once(":table/").map_or(named, |(_, path)| path)),
         ),
     };
-    need.looked_up(Lookup::Resource)
+    need.looked_up(OwnerLookup::Resource)
 }
 
 /// The permission for an operation on a table that the call creates, and that has neither tags nor a policy yet.
-fn step(table: &Need, operation: Op) -> Need {
-    Need::new(format!("dynamodb:{}", operation.name()), &table.resource)
+fn step(table: &RequiredPermission, operation: Op) -> RequiredPermission {
+    RequiredPermission::new(format!("dynamodb:{}", operation.name()), &table.resource)
         .in_resource_region()
         .via("dynamodb")
-        .demanding(Demand::AllowIfStrict)
+        .demanding(AllowRequirement::AllowIfStrict)
 }
 
-fn objects(action: &str, prefix: &str) -> Need {
-    Need::new(action, format!("arn:aws:s3:::{prefix}*"))
+fn objects(action: &str, prefix: &str) -> RequiredPermission {
+    RequiredPermission::new(action, format!("arn:aws:s3:::{prefix}*"))
         .via("dynamodb")
         .with_unknown_service_keys()
 }
@@ -202,7 +208,7 @@ fn list(value: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// Adds the permissions for a request's tags and resource policy, which are needed also when a table is created with them.
-fn settings(own: Need, body: &Value) -> Vec<Need> {
+fn settings(own: RequiredPermission, body: &Value) -> Vec<RequiredPermission> {
     let text = |value: &Value| text(value).to_owned();
     let added = BTreeMap::from_iter(
         list(&body[m::Tags]).map(|tag| (text(&tag["Key"]), text(&tag["Value"]))),
@@ -219,7 +225,11 @@ fn settings(own: Need, body: &Value) -> Vec<Need> {
     needs
 }
 
-fn creation(context: &Context<'_>, operation: Op, table: &Value) -> Result<Vec<Need>, ApiError> {
+fn creation(
+    context: &RequestContext<'_>,
+    operation: Op,
+    table: &Value,
+) -> Result<Vec<RequiredPermission>, ApiError> {
     let own = on(
         context,
         operation,
@@ -229,38 +239,45 @@ fn creation(context: &Context<'_>, operation: Op, table: &Value) -> Result<Vec<N
     Ok([settings(own, table), key].concat())
 }
 
-fn encrypted<'a>(context: &Context<'a>, table: &'a Need) -> Encrypted<'a> {
-    Encrypted::new(
+fn encrypted<'a>(
+    context: &RequestContext<'a>,
+    table: &'a RequiredPermission,
+) -> TableEncryptionContext<'a> {
+    TableEncryptionContext::new(
         table.resource.split('/').nth(1).unwrap_or_default(),
         context.account.as_str(),
     )
 }
 
 fn attaching(
-    context: &Context<'_>,
-    table: &Need,
+    context: &RequestContext<'_>,
+    table: &RequiredPermission,
     specification: &Value,
-) -> Result<Vec<Need>, ApiError> {
+) -> Result<Vec<RequiredPermission>, ApiError> {
     let (encrypted, key) = (
         encrypted(context, table),
         specification["KMSMasterKeyId"].as_str(),
     );
     let via = encrypted.via();
-    let mut needs = via.needs(context.catalog().view(), key, Via::ATTACH)?;
+    let mut needs = via.needs(context.catalog().view(), key, CallingService::ATTACH)?;
     if specification["Enabled"] == true {
         let (region, account) = (context.region.name.as_str(), context.account.as_str());
-        needs.extend(via.default_key_needs(region, account, key, Via::ATTACH));
+        needs.extend(via.default_key_needs(region, account, key, CallingService::ATTACH));
     }
     Ok(needs)
 }
 
 /// The permissions needed on replicas, which are tables of other regions. Source: "Using IAM with global tables" in the developer
 /// guide.
-fn replicas(context: &Context<'_>, own: &Need, body: &Value) -> Result<Vec<Need>, ApiError> {
+fn replicas(
+    context: &RequestContext<'_>,
+    own: &RequiredPermission,
+    body: &Value,
+) -> Result<Vec<RequiredPermission>, ApiError> {
     let there = |action: &str, region: &str| {
         let arn =
             format!("{:.512}", own.resource).replacen(context.region.name.as_str(), region, 1);
-        Need::new(format!("dynamodb:{action}"), arn).in_resource_region()
+        RequiredPermission::new(format!("dynamodb:{action}"), arn).in_resource_region()
     };
     let requested = |member: &str, verb: &str| {
         let actions = list(&body[member]).filter_map(|update| {
@@ -279,7 +296,7 @@ fn replicas(context: &Context<'_>, own: &Need, body: &Value) -> Result<Vec<Need>
     for (region, _) in &created {
         let replica = there("CreateTableReplica", region);
         needs.extend([
-            own.for_action("dynamodb:Scan").looked_up(Lookup::Data),
+            own.for_action("dynamodb:Scan").looked_up(OwnerLookup::Data),
             replica.clone(),
             step(&replica, Op::CreateTable),
         ]);
@@ -287,7 +304,8 @@ fn replicas(context: &Context<'_>, own: &Need, body: &Value) -> Result<Vec<Need>
     }
     for (region, key) in &updated {
         needs.push(
-            there("UpdateTable", region).looked_up(key.map_or(Lookup::Resource, |_| Lookup::Data)),
+            there("UpdateTable", region)
+                .looked_up(key.map_or(OwnerLookup::Resource, |_| OwnerLookup::Data)),
         );
     }
     for (region, key) in created
@@ -302,7 +320,7 @@ fn replicas(context: &Context<'_>, own: &Need, body: &Value) -> Result<Vec<Need>
             if name.contains('/') { "" } else { "key/" }
         );
         needs.extend(
-            Via::ATTACH
+            CallingService::ATTACH
                 .iter()
                 .map(|operation| encrypted(context, own).via().foreign_need(&arn, operation)),
         );
@@ -311,14 +329,14 @@ fn replicas(context: &Context<'_>, own: &Need, body: &Value) -> Result<Vec<Need>
         let replica = there("DeleteTableReplica", region);
         needs.extend(
             [replica.clone(), step(&replica, Op::DeleteTable)]
-                .map(|need| need.looked_up(Lookup::Resource)),
+                .map(|need| need.looked_up(OwnerLookup::Resource)),
         );
     }
     for verb in ["Create", "Delete"] {
         for (region, _) in requested(m::GlobalTableWitnessUpdates, verb)? {
             needs.push(
                 there(&format!("{verb}GlobalTableWitness"), region)
-                    .demanding(Demand::AllowIfStrict),
+                    .demanding(AllowRequirement::AllowIfStrict),
             );
         }
     }

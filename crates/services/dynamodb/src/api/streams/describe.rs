@@ -3,16 +3,16 @@
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
-use quorate_control::Stored;
-use quorate_dynamo_store::{Extent, Shard};
+use quorate_control::StoredRecord;
+use quorate_dynamo_store::{ChangeLogExtent, StreamShard};
 
-use crate::api::constraints::{Fields, below_table, required};
-use crate::api::context::Context;
+use crate::api::constraints::{JsonFields, required, split_subresource_arn};
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::response::{page, present, seconds};
-use crate::api::streams::names::{label, sequence_name, shard_name, stream_arn, view_name};
+use crate::api::streams::identifiers::{label, sequence_name, shard_name, stream_arn, view_name};
 use crate::api::tables::key_schema;
-use crate::model::{Stream, TableRecord, TableStatus, name_of};
+use crate::model::{TableRecord, TableStatus, TableStream, name_of};
 use crate::routing::RouteError;
 
 const PAGE_MAX: usize = 100;
@@ -26,10 +26,10 @@ pub(super) fn not_found(what: impl std::fmt::Display) -> ApiError {
 
 /// The stream that an ARN names, with its table.
 pub(super) async fn find(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     arn: &str,
-) -> Result<(Stored<TableRecord>, Stream), ApiError> {
-    let (name, wanted) = below_table(context, arn, "stream")
+) -> Result<(StoredRecord<TableRecord>, TableStream), ApiError> {
+    let (name, wanted) = split_subresource_arn(context, arn, "stream")
         .ok_or_else(|| ApiError::validation("Invalid StreamArn"))?;
     let found = find_by(context, name, |stream| label(stream) == wanted).await?;
     found.ok_or_else(|| not_found(format_args!("Stream: {arn} not found")))
@@ -37,14 +37,14 @@ pub(super) async fn find(
 
 /// Finds a stream of the table with this catalog id, or of a deleted table of the same name.
 pub(super) async fn find_by(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     id: &str,
-    is_wanted: impl Fn(&&Stream) -> bool,
-) -> Result<Option<(Stored<TableRecord>, Stream)>, ApiError> {
-    let with_stream = |table: Stored<TableRecord>| {
+    is_wanted: impl Fn(&&TableStream) -> bool,
+) -> Result<Option<(StoredRecord<TableRecord>, TableStream)>, ApiError> {
+    let with_stream = |table: StoredRecord<TableRecord>| {
         let taps = &table.record.taps;
         let is_visible =
-            |stream: &&Stream| context.is_internal() || taps.streams().contains(stream);
+            |stream: &&TableStream| context.is_internal() || taps.streams().contains(stream);
         let stream = *taps.all_streams().filter(is_visible).find(&is_wanted)?;
         Some((table, stream))
     };
@@ -58,7 +58,10 @@ pub(super) async fn find_by(
         .find_map(with_stream))
 }
 
-pub(super) async fn list(context: &Context<'_>, fields: &Fields<'_>) -> Result<Value, ApiError> {
+pub(super) async fn list(
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
+) -> Result<Value, ApiError> {
     let name = fields.table(context, "TableName")?;
     let limit = fields.count("Limit", PAGE_MAX)?;
     let after = fields.string("ExclusiveStartStreamArn")?;
@@ -85,8 +88,8 @@ pub(super) async fn list(context: &Context<'_>, fields: &Fields<'_>) -> Result<V
 }
 
 pub(super) async fn describe(
-    context: &Context<'_>,
-    fields: &Fields<'_>,
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
 ) -> Result<Value, ApiError> {
     let arn = fields.text("StreamArn")?;
     let limit = fields.count("Limit", PAGE_MAX)?;
@@ -130,9 +133,9 @@ pub(super) async fn describe(
 
 /// The stream that an ARN names, with its table and the extent of each partition's change log.
 async fn with_extents(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     arn: &str,
-) -> Result<(Stored<TableRecord>, Stream, Vec<Extent>), ApiError> {
+) -> Result<(StoredRecord<TableRecord>, TableStream, Vec<ChangeLogExtent>), ApiError> {
     let mut is_first = true;
     loop {
         let (table, stream) = find(context, arn).await?;
@@ -154,7 +157,7 @@ async fn with_extents(
     }
 }
 
-fn shard_view(shard: &Shard) -> Value {
+fn shard_view(shard: &StreamShard) -> Value {
     json!({
         "ShardId": shard_name(shard.id),
         "ParentShardId": shard.parent.map(shard_name),

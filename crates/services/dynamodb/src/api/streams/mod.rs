@@ -1,21 +1,24 @@
 //! DynamoDB Streams. A stream is a consumer of its table's change log, and the partitions keep its shards.
 
 mod describe;
-mod names;
+mod identifiers;
 mod records;
 
 use bytes::Bytes;
 
-use crate::api::constraints::Body;
-use crate::api::context::Context;
+use crate::api::constraints::JsonRequestBody;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 
-pub(crate) use names::label_of;
-pub(crate) use names::{VIEW_TYPES, iterated_stream, label, stream_arn, view_name, view_of};
+pub(crate) use identifiers::label_of;
+pub(crate) use identifiers::{VIEW_TYPES, iterated_stream, label, stream_arn, view_name, view_of};
 
 /// Runs a DynamoDB Streams operation, and returns the response's body.
-pub(crate) async fn dispatch(context: &Context<'_>, body: &Bytes) -> Result<Vec<u8>, ApiError> {
-    let body = Body::parse(body)?;
+pub(crate) async fn dispatch(
+    context: &RequestContext<'_>,
+    body: &Bytes,
+) -> Result<Vec<u8>, ApiError> {
+    let body = JsonRequestBody::parse(body)?;
     let fields = body.fields();
     let answer = match context.operation {
         "ListStreams" => describe::list(context, &fields).await,

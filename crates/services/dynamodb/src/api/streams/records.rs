@@ -4,18 +4,22 @@ use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_dynamo_lang::{KeySchema, item_bytes};
-use quorate_dynamo_store::{Change, ChangePage, Sequence, ShardId, StoreError};
+use quorate_dynamo_store::{ChangePage, ChangeSequence, ItemChange, ShardId, StoreError};
 
-use crate::api::constraints::{Fields, required};
-use crate::api::context::Context;
+use crate::api::constraints::{JsonFields, required};
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::items::answer::item_value;
+use crate::api::items::response::item_value;
 use crate::api::streams::describe::{find, find_by, not_found};
-use crate::api::streams::names::{ShardIterator, sequence_name, sequence_of, shard_of, view_name};
-use crate::api::usage::{Of, RETURNED_BYTES};
-use crate::messages::{Answer, ChangeOp, Op, ShardPage, ShardRead, ShardStart};
-use crate::model::{PartitionNumber, PartitionRecord, Stream, TableRecord};
-use crate::routing::{Destination, RouteError};
+use crate::api::streams::identifiers::{
+    ShardIterator, sequence_name, sequence_of, shard_of, view_name,
+};
+use crate::api::usage_metrics::{RETURNED_BYTES, UsageSubject};
+use crate::messages::{
+    ChangeLogOp, PartitionOp, PartitionResponse, ShardPage, ShardReadRequest, ShardStartPosition,
+};
+use crate::model::{PartitionNumber, PartitionRecord, TableRecord, TableStream};
+use crate::routing::{PartitionAddress, RouteError};
 
 const RECORDS_MAX: usize = 1_000;
 const ITERATOR_TYPES: [&str; 5] = [
@@ -35,8 +39,8 @@ fn outside() -> ApiError {
 }
 
 pub(super) async fn iterator(
-    context: &Context<'_>,
-    fields: &Fields<'_>,
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
 ) -> Result<Value, ApiError> {
     let arn = fields.text("StreamArn")?;
     let shard = fields.text("ShardId")?;
@@ -51,12 +55,12 @@ pub(super) async fn iterator(
     let shard = shard_of(shard).ok_or_else(no_shard)?;
     let at = |number| sequence_of(shard, number).ok_or_else(outside);
     let start = match (kind, number, since) {
-        ("TRIM_HORIZON", None, None) => ShardStart::Oldest,
-        ("LATEST", None, None) => ShardStart::Latest,
-        ("AT_SEQUENCE_NUMBER", Some(number), None) => ShardStart::At(at(number)?),
-        ("AFTER_SEQUENCE_NUMBER", Some(number), None) => ShardStart::At(at(number)?.next()),
+        ("TRIM_HORIZON", None, None) => ShardStartPosition::Oldest,
+        ("LATEST", None, None) => ShardStartPosition::Latest,
+        ("AT_SEQUENCE_NUMBER", Some(number), None) => ShardStartPosition::At(at(number)?),
+        ("AFTER_SEQUENCE_NUMBER", Some(number), None) => ShardStartPosition::At(at(number)?.next()),
         ("AT_TIMESTAMP", None, Some(since)) if since <= UnixMillis::now() => {
-            ShardStart::Since(since)
+            ShardStartPosition::Since(since)
         }
         ("AT_TIMESTAMP", None, Some(_)) => {
             return Err(ApiError::validation("Timestamp must not be in the future"));
@@ -71,7 +75,7 @@ pub(super) async fn iterator(
     let (page, _) = read(
         context,
         &table.record,
-        ShardRead {
+        ShardReadRequest {
             tap: stream.tap,
             shard,
             start,
@@ -88,7 +92,10 @@ pub(super) async fn iterator(
     Ok(json!({ "ShardIterator": iterator.write(UnixMillis::now()) }))
 }
 
-pub(super) async fn records(context: &Context<'_>, fields: &Fields<'_>) -> Result<Value, ApiError> {
+pub(super) async fn records(
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
+) -> Result<Value, ApiError> {
     let text = fields.text("ShardIterator")?;
     let limit = fields.count("Limit", RECORDS_MAX)?;
     fields.all_known()?;
@@ -102,10 +109,10 @@ pub(super) async fn records(context: &Context<'_>, fields: &Fields<'_>) -> Resul
     let (page, is_end) = read(
         context,
         &table,
-        ShardRead {
+        ShardReadRequest {
             tap,
             shard,
-            start: ShardStart::At(iterator.next),
+            start: ShardStartPosition::At(iterator.next),
             limit,
         },
     )
@@ -128,10 +135,11 @@ pub(super) async fn records(context: &Context<'_>, fields: &Fields<'_>) -> Resul
             ("ReturnedRecordsCount", page.changes.len() as u64),
             (RETURNED_BYTES, sizes.sum()),
         ] {
-            context
-                .region
-                .usage
-                .count(Of::Stream(table.number, tap.0), metric, value as f64);
+            context.region.usage.count(
+                UsageSubject::Stream(table.number, tap.0),
+                metric,
+                value as f64,
+            );
         }
     }
     if !is_end {
@@ -143,9 +151,9 @@ pub(super) async fn records(context: &Context<'_>, fields: &Fields<'_>) -> Resul
 
 /// A page of a shard, and whether the shard ends with it.
 async fn read(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     table: &TableRecord,
-    request: ShardRead,
+    request: ShardReadRequest,
 ) -> Result<(ChangePage, bool), ApiError> {
     context.require_key(table)?;
     let number = PartitionNumber(request.shard.partition.0);
@@ -159,16 +167,16 @@ async fn read(
     match context
         .region
         .calls
-        .repeat(
-            &Destination::Partition(number),
-            Op::Changes(ChangeOp::Shard(request)),
+        .send_idempotent(
+            &PartitionAddress::Partition(number),
+            PartitionOp::Changes(ChangeLogOp::Shard(request)),
         )
         .await?
     {
-        Answer::Shard(ShardPage::Read { page, is_end }) => Ok((page, is_end)),
-        Answer::Shard(ShardPage::Gone) => Err(no_shard()),
-        Answer::Shard(ShardPage::Outside) => Err(outside()),
-        Answer::Shard(ShardPage::Trimmed) => Err(ApiError::dynamodb(
+        PartitionResponse::Shard(ShardPage::Read { page, is_end }) => Ok((page, is_end)),
+        PartitionResponse::Shard(ShardPage::Gone) => Err(no_shard()),
+        PartitionResponse::Shard(ShardPage::Outside) => Err(outside()),
+        PartitionResponse::Shard(ShardPage::Trimmed) => Err(ApiError::dynamodb(
             "TrimmedDataAccessException",
             "The operation attempted to read past the oldest stream record in a shard.",
         )),
@@ -177,10 +185,10 @@ async fn read(
 }
 
 fn record(
-    context: &Context<'_>,
-    (stream, schema): (&Stream, &KeySchema),
-    (shard, at): (ShardId, Sequence),
-    change: &Change,
+    context: &RequestContext<'_>,
+    (stream, schema): (&TableStream, &KeySchema),
+    (shard, at): (ShardId, ChangeSequence),
+    change: &ItemChange,
 ) -> Result<Value, StoreError> {
     let keys = change.keys(schema)?;
     let mut bytes = item_bytes(&keys);

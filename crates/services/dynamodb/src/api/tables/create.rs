@@ -7,20 +7,22 @@ use quorate_control::{Txn, retry};
 use serde_json::{Value, json};
 
 use crate::api::constraints::{
-    Body, Fields, Place, Violations, check_table_name, required_table_name, table_of,
+    ConstraintViolations, JsonFields, JsonRequestBody, ParameterPath, check_table_name,
+    required_table_name, table_of,
 };
-use crate::api::context::{Attempt, Context};
+use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::tables::describe::table_description;
 use crate::api::tables::request::{
-    AttributeRequest, IndexRequest, KeyRequest, SseRequest, StreamRequest, TagRequest, Units,
-    check_attributes, check_billing, check_keys, read_attributes, read_keys, read_tags,
+    AttributeDefinitionRequest, IndexDefinitionRequest, KeySchemaElementRequest, SseRequest,
+    StreamSpecificationRequest, TagRequest, ThroughputRequest, check_attributes, check_billing,
+    check_keys, read_attributes, read_keys, read_tags,
 };
-use crate::api::tables::rules::{self, Owner, Unfinished};
-use crate::api::tables::settle::settled;
+use crate::api::tables::test_mode_wait::settled;
+use crate::api::tables::validation::{self, TableDraft, ThroughputOwner};
 use crate::model::{
-    AttributeDefinition, Billing, FailedRestore, IdCounter, KeyElement, TableClass, TableNumber,
-    TableRecord, TableStatus, TableTaps,
+    AttributeDefinition, Billing, FailedRestore, IdCounter, KeyElement, TableChangeConsumers,
+    TableClass, TableNumber, TableRecord, TableStatus,
 };
 
 /// The most elements in the key schema of a table or an LSI.
@@ -30,17 +32,17 @@ const KEYS_MAX: usize = 2;
 pub(super) const GLOBAL_KEYS_MAX: usize = 16;
 
 /// A parsed `CreateTable` request.
-struct Request<'j> {
+struct CreateTableRequest<'j> {
     table_name: Option<&'j str>,
-    attributes: Option<Vec<AttributeRequest<'j>>>,
-    keys: Option<Vec<KeyRequest<'j>>>,
-    local: Option<Vec<IndexRequest<'j>>>,
-    global: Option<Vec<IndexRequest<'j>>>,
+    attributes: Option<Vec<AttributeDefinitionRequest<'j>>>,
+    keys: Option<Vec<KeySchemaElementRequest<'j>>>,
+    local: Option<Vec<IndexDefinitionRequest<'j>>>,
+    global: Option<Vec<IndexDefinitionRequest<'j>>>,
     billing: Option<&'j str>,
-    provisioned: Option<Units>,
-    on_demand: Option<Units>,
-    warm: Option<Units>,
-    stream: Option<StreamRequest<'j>>,
+    provisioned: Option<ThroughputRequest>,
+    on_demand: Option<ThroughputRequest>,
+    warm: Option<ThroughputRequest>,
+    stream: Option<StreamSpecificationRequest<'j>>,
     sse: Option<SseRequest<'j>>,
     tags: Option<Vec<TagRequest<'j>>>,
     class: Option<&'j str>,
@@ -50,23 +52,27 @@ struct Request<'j> {
     of_global_table: Option<&'static str>,
 }
 
-impl<'j> Request<'j> {
-    fn read(fields: &Fields<'j>) -> Result<Request<'j>, ApiError> {
-        Ok(Request {
+impl<'j> CreateTableRequest<'j> {
+    fn read(fields: &JsonFields<'j>) -> Result<CreateTableRequest<'j>, ApiError> {
+        Ok(CreateTableRequest {
             table_name: fields.string("TableName")?,
             attributes: read_attributes(fields)?,
             keys: read_keys(fields)?,
-            local: IndexRequest::read_list(fields, "LocalSecondaryIndexes", "LocalSecondaryIndex")?,
-            global: IndexRequest::read_list(
+            local: IndexDefinitionRequest::read_list(
+                fields,
+                "LocalSecondaryIndexes",
+                "LocalSecondaryIndex",
+            )?,
+            global: IndexDefinitionRequest::read_list(
                 fields,
                 "GlobalSecondaryIndexes",
                 "GlobalSecondaryIndex",
             )?,
             billing: fields.string("BillingMode")?,
-            provisioned: Units::provisioned(fields)?,
-            on_demand: Units::on_demand(fields)?,
-            warm: Units::warm(fields)?,
-            stream: StreamRequest::read(fields)?,
+            provisioned: ThroughputRequest::provisioned(fields)?,
+            on_demand: ThroughputRequest::on_demand(fields)?,
+            warm: ThroughputRequest::warm(fields)?,
+            stream: StreamSpecificationRequest::read(fields)?,
             sse: SseRequest::read(fields, "SSESpecification")?,
             tags: read_tags(fields)?,
             class: fields.string("TableClass")?,
@@ -81,8 +87,8 @@ impl<'j> Request<'j> {
     /// Validates the request against AWS's model.
     fn check(&self) -> Result<(), ApiError> {
         required_table_name(self.table_name)?;
-        let mut violations = Violations::new();
-        let attributes = Place::of("AttributeDefinitions");
+        let mut violations = ConstraintViolations::new();
+        let attributes = ParameterPath::of("AttributeDefinitions");
         violations.required(&attributes, self.attributes.as_ref());
         check_attributes(
             self.attributes.as_deref().unwrap_or_default(),
@@ -90,57 +96,59 @@ impl<'j> Request<'j> {
         );
         check_table_name(&mut violations, self.table_name);
         check_billing(self.billing, &mut violations);
-        Units::check_provisioned(self.provisioned, None, &mut violations);
-        let keys = Place::of("KeySchema");
+        ThroughputRequest::check_provisioned(self.provisioned, None, &mut violations);
+        let keys = ParameterPath::of("KeySchema");
         check_keys(&keys, self.keys.as_ref(), KEYS_MAX, &mut violations);
         let lists = [
             ("LocalSecondaryIndexes", &self.local, KEYS_MAX),
             ("GlobalSecondaryIndexes", &self.global, GLOBAL_KEYS_MAX),
         ];
         for (name, list, keys_max) in lists {
-            IndexRequest::check_list(name, list.as_ref(), keys_max, &mut violations);
+            IndexDefinitionRequest::check_list(name, list.as_ref(), keys_max, &mut violations);
         }
-        StreamRequest::check(self.stream.as_ref(), &mut violations);
+        StreamSpecificationRequest::check(self.stream.as_ref(), &mut violations);
         SseRequest::check(self.sse.as_ref(), &mut violations);
         violations.finish()
     }
 
     /// Builds the requested table's record. Its number is assigned when it is written to the catalog.
-    fn record(&self, context: &Context<'_>) -> Result<TableRecord, ApiError> {
+    fn record(&self, context: &RequestContext<'_>) -> Result<TableRecord, ApiError> {
         let billing = match self.billing {
             Some("PAY_PER_REQUEST") => Billing::PayPerRequest,
             _ => Billing::Provisioned,
         };
         let now = UnixMillis::now();
-        let throughput = rules::created(
-            Owner::Table,
+        let throughput = validation::created(
+            ThroughputOwner::Table,
             billing,
             self.provisioned,
             self.on_demand,
             self.warm,
         )?;
-        let mut attributes = rules::attributes(self.attributes.as_deref().unwrap_or_default())?;
+        let mut attributes =
+            validation::attributes(self.attributes.as_deref().unwrap_or_default())?;
         let keys: Vec<KeyElement> = self
             .keys
             .iter()
             .flatten()
-            .map(KeyRequest::element)
+            .map(KeySchemaElementRequest::element)
             .collect();
-        rules::table_keys(&keys, &attributes)?;
+        validation::table_keys(&keys, &attributes)?;
         if context.region.is_for_tests {
             self.drop_unused(&mut attributes);
         }
-        let unfinished = Unfinished {
+        let unfinished = TableDraft {
             attributes: &attributes,
             keys: &keys,
             billing,
         };
-        let indexes = rules::indexes(unfinished, self.local.as_deref(), self.global.as_deref())?;
-        let class = self.class.map(rules::table_class).transpose()?;
-        let sse = self.sse.as_ref().map(|sse| rules::sse(context, sse));
-        let mut taps = TableTaps::default();
+        let indexes =
+            validation::indexes(unfinished, self.local.as_deref(), self.global.as_deref())?;
+        let class = self.class.map(validation::table_class).transpose()?;
+        let sse = self.sse.as_ref().map(|sse| validation::sse(context, sse));
+        let mut taps = TableChangeConsumers::default();
         if let Some(stream) = &self.stream
-            && let Some(view) = rules::stream_at_creation(stream)?
+            && let Some(view) = validation::stream_at_creation(stream)?
         {
             taps.begin_stream(view, now);
         }
@@ -164,9 +172,9 @@ impl<'j> Request<'j> {
             class_changed_at: None,
             sse_key_arn: sse.transpose()?.flatten(),
             deletion_protection: self.deletion_protection.unwrap_or(false),
-            tags: rules::tags(self.tags.as_deref().unwrap_or_default())?,
+            tags: validation::tags(self.tags.as_deref().unwrap_or_default())?,
             ttl: None,
-            resource_policy: self.policy.map(rules::policy).transpose()?,
+            resource_policy: self.policy.map(validation::policy).transpose()?,
             former_key_regions: Vec::new(),
             contributor_insights: Vec::new(),
             resource_policy_revision: u64::from(self.policy.is_some()),
@@ -202,7 +210,10 @@ impl<'j> Request<'j> {
 }
 
 /// `CreateTable`.
-pub(super) async fn create(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
+pub(super) async fn create(
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
+) -> Result<Value, ApiError> {
     let (name, record) = requested_table(context, &body.fields())?;
     let record = retry(|| insert(context, name, record.clone(), |_| Txn::new())).await?;
     let table = table_description(context, name, &settled(context, name, record).await?);
@@ -211,10 +222,10 @@ pub(super) async fn create(context: &Context<'_>, body: &Body<'_>) -> Result<Val
 
 /// The name and the record of the table that these request parameters ask for.
 pub(super) fn requested_table<'j>(
-    context: &Context<'_>,
-    fields: &Fields<'j>,
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'j>,
 ) -> Result<(&'j str, TableRecord), ApiError> {
-    let request = Request::read(fields)?;
+    let request = CreateTableRequest::read(fields)?;
     fields.all_known()?;
     request.check()?;
     let name = table_of(context, request.table_name.unwrap_or_default())?;
@@ -224,15 +235,15 @@ pub(super) fn requested_table<'j>(
 /// Assigns the table its number and writes it to the catalog, unless its name is taken. `with` adds further writes to the
 /// transaction.
 pub(super) async fn insert(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
     mut record: TableRecord,
     with: impl FnOnce(&TableRecord) -> Txn,
-) -> Result<TableRecord, Attempt> {
+) -> Result<TableRecord, CatalogUpdateError> {
     let catalog = context.catalog();
     let _turn = context.region.numbering.lock().await;
     if catalog.read::<TableRecord>(name).await?.is_some() {
-        return Err(Attempt::Failed(ApiError::dynamodb(
+        return Err(CatalogUpdateError::Failed(ApiError::dynamodb(
             "ResourceInUseException",
             format!("Table already exists: {name}"),
         )));

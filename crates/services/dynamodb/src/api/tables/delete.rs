@@ -3,17 +3,20 @@
 use quorate_control::{Txn, retry};
 use serde_json::{Value, json};
 
-use crate::api::constraints::Body;
-use crate::api::context::{Attempt, Context};
+use crate::api::constraints::JsonRequestBody;
+use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::tables::describe::table_description;
-use crate::api::tables::read::named_table;
+use crate::api::tables::describe_and_list::named_table;
 use crate::api::tables::replicas;
-use crate::api::tables::settle::settled;
-use crate::model::{Filling, IndexStatus, TableRecord, TableStatus};
+use crate::api::tables::test_mode_wait::settled;
+use crate::model::{IndexStatus, InitialItemsSource, TableRecord, TableStatus};
 
 /// `DeleteTable`: marks the table for deletion. The controller then removes its partitions.
-pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
+pub(super) async fn delete(
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
+) -> Result<Value, ApiError> {
     let name = named_table(context, body)?;
     let record = retry(|| async {
         let read = context.table(name).await?;
@@ -27,7 +30,7 @@ pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Val
         }
         let txn = Txn::new().replace(&read, &record);
         context.catalog().commit(txn).await?;
-        Ok::<_, Attempt>(record)
+        Ok::<_, CatalogUpdateError>(record)
     })
     .await?;
     let table = table_description(context, name, &settled(context, name, record).await?);
@@ -37,7 +40,7 @@ pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Val
 /// Checks that the table may be deleted.
 fn check(name: &str, table: &TableRecord) -> Result<(), ApiError> {
     // A table whose restore is failing may be deleted before the retries run out.
-    if let Some(Filling::Restore {
+    if let Some(InitialItemsSource::Restore {
         trouble: Some(_), ..
     }) = table.filling
     {

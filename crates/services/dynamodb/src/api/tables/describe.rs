@@ -4,18 +4,22 @@ use quorate_base::UnixMillis;
 use quorate_dynamo_lang::ScalarType;
 use serde_json::{Map, Value, json};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::response::{present, seconds};
 use crate::api::streams::{label, stream_arn, view_name};
 use crate::api::tables::replicas;
-use crate::api::tables::rules::{ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE};
+use crate::api::tables::validation::{ON_DEMAND_WARM_READ, ON_DEMAND_WARM_WRITE};
 use crate::model::{
-    Billing, DAY_MS, Filling, GlobalIndex, IndexNumber, IndexStatus, KeyElement, KeyRole,
-    LocalIndex, Projection, TableClass, TableRecord, TableStatus, Throughput,
+    Billing, DAY_MS, GlobalIndex, IndexNumber, IndexStatus, InitialItemsSource, KeyElement,
+    KeyRole, LocalIndex, Projection, TableClass, TableRecord, TableStatus, Throughput,
 };
 
 /// Describes a table.
-pub(super) fn table_description(context: &Context<'_>, name: &str, table: &TableRecord) -> Value {
+pub(super) fn table_description(
+    context: &RequestContext<'_>,
+    name: &str,
+    table: &TableRecord,
+) -> Value {
     let (items, bytes) = figures(context, table, IndexNumber::TABLE);
     let arn = context.table_arn(name);
     let mut view = Map::new();
@@ -50,7 +54,7 @@ pub(super) fn table_description(context: &Context<'_>, name: &str, table: &Table
             json!({ "StreamEnabled": true, "StreamViewType": view_name(stream.view) }),
         );
     }
-    if let Some(Filling::Restore {
+    if let Some(InitialItemsSource::Restore {
         from,
         to_point_in_time,
         ..
@@ -153,7 +157,12 @@ fn optional(table: &TableRecord, view: &mut Map<String, Value>) {
     }
 }
 
-fn indexes(context: &Context<'_>, arn: &str, table: &TableRecord, view: &mut Map<String, Value>) {
+fn indexes(
+    context: &RequestContext<'_>,
+    arn: &str,
+    table: &TableRecord,
+    view: &mut Map<String, Value>,
+) {
     if !table.local_indexes.is_empty() {
         let one = |index| local(context, arn, table, index);
         let list: Vec<Value> = table.local_indexes.iter().map(one).collect();
@@ -166,7 +175,12 @@ fn indexes(context: &Context<'_>, arn: &str, table: &TableRecord, view: &mut Map
     }
 }
 
-fn local(context: &Context<'_>, arn: &str, table: &TableRecord, index: &LocalIndex) -> Value {
+fn local(
+    context: &RequestContext<'_>,
+    arn: &str,
+    table: &TableRecord,
+    index: &LocalIndex,
+) -> Value {
     let (items, bytes) = figures(context, table, index.number);
     json!({
         "IndexName": index.name,
@@ -178,7 +192,12 @@ fn local(context: &Context<'_>, arn: &str, table: &TableRecord, index: &LocalInd
     })
 }
 
-fn global(context: &Context<'_>, arn: &str, table: &TableRecord, index: &GlobalIndex) -> Value {
+fn global(
+    context: &RequestContext<'_>,
+    arn: &str,
+    table: &TableRecord,
+    index: &GlobalIndex,
+) -> Value {
     let (items, bytes) = figures(context, table, index.number);
     let status = match index.status {
         IndexStatus::Creating => "CREATING",
@@ -207,7 +226,7 @@ fn global(context: &Context<'_>, arn: &str, table: &TableRecord, index: &GlobalI
     view
 }
 
-fn figures(context: &Context<'_>, table: &TableRecord, index: IndexNumber) -> (u64, u64) {
+fn figures(context: &RequestContext<'_>, table: &TableRecord, index: IndexNumber) -> (u64, u64) {
     context.region.figures.figures(table.number, index)
 }
 

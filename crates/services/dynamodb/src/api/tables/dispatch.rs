@@ -3,19 +3,20 @@
 use bytes::Bytes;
 use serde_json::Value;
 
-use crate::api::constraints::Body;
-use crate::api::context::Context;
+use crate::api::constraints::JsonRequestBody;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::tables::backups::transfer::{EXPORTS, IMPORTS};
+use crate::api::tables::backups::export_import::{EXPORTS, IMPORTS};
 use crate::api::tables::backups::{continuous, export, import, on_demand, restore};
 use crate::api::tables::{
-    contributors, create, delete, information, kinesis, policy, read, replicas, tags, ttl, update,
+    contributor_insights, create, delete, describe_and_list, kinesis, limits_and_endpoints, policy,
+    replicas, tags, ttl, update,
 };
 
 /// Runs a table operation; `None` when the name is none of them.
 pub(crate) async fn dispatch(
     operation: &str,
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     body: &Bytes,
 ) -> Option<Result<Vec<u8>, ApiError>> {
     if !OPERATIONS.contains(&operation) {
@@ -69,13 +70,17 @@ const OPERATIONS: &[&str] = &[
     "ListGlobalTables",
 ];
 
-async fn run(operation: &str, context: &Context<'_>, bytes: &Bytes) -> Result<Vec<u8>, ApiError> {
-    let body = Body::parse(bytes)?;
+async fn run(
+    operation: &str,
+    context: &RequestContext<'_>,
+    bytes: &Bytes,
+) -> Result<Vec<u8>, ApiError> {
+    let body = JsonRequestBody::parse(bytes)?;
     let fields = body.fields();
     let answer = match operation {
         "CreateTable" => create::create(context, &body).await,
-        "DescribeTable" => read::describe(context, &body).await,
-        "ListTables" => read::list(context, &body).await,
+        "DescribeTable" => describe_and_list::describe(context, &body).await,
+        "ListTables" => describe_and_list::list(context, &body).await,
         "UpdateTable" => update::update(context, &body).await,
         "DeleteTable" => delete::delete(context, &body).await,
         "TagResource" => tags::tag(context, &body).await,
@@ -90,11 +95,11 @@ async fn run(operation: &str, context: &Context<'_>, bytes: &Bytes) -> Result<Ve
         "DisableKinesisStreamingDestination" => kinesis::disable(context, &fields).await,
         "UpdateKinesisStreamingDestination" => kinesis::update(context, &fields).await,
         "DescribeKinesisStreamingDestination" => kinesis::describe(context, &body).await,
-        "UpdateContributorInsights" => contributors::update(context, &fields).await,
-        "DescribeContributorInsights" => contributors::describe(context, &fields).await,
-        "ListContributorInsights" => contributors::list(context, &fields).await,
-        "DescribeLimits" => Ok(information::limits()),
-        "DescribeEndpoints" => Ok(information::endpoints(context)),
+        "UpdateContributorInsights" => contributor_insights::update(context, &fields).await,
+        "DescribeContributorInsights" => contributor_insights::describe(context, &fields).await,
+        "ListContributorInsights" => contributor_insights::list(context, &fields).await,
+        "DescribeLimits" => Ok(limits_and_endpoints::limits()),
+        "DescribeEndpoints" => Ok(limits_and_endpoints::endpoints(context)),
         "DescribeContinuousBackups" => continuous::describe(context, &body).await,
         "UpdateContinuousBackups" => continuous::update(context, &body).await,
         "CreateBackup" => on_demand::create(context, &fields).await,

@@ -4,12 +4,12 @@ use quorate_base::{Arn, UnixMillis};
 use quorate_control::{CatalogError, Txn, View, retry};
 use serde_json::{Value, json};
 
-use crate::api::constraints::{Body, Fields, table_of};
-use crate::api::context::{Attempt, Context};
+use crate::api::constraints::{JsonFields, JsonRequestBody, table_of};
+use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::streams::label;
-use crate::api::tables::read::named_table;
-use crate::model::{Stream, TableRecord, TableStatus, TableTaps};
+use crate::api::tables::describe_and_list::named_table;
+use crate::model::{TableChangeConsumers, TableRecord, TableStatus, TableStream};
 
 const PRECISION: &str = "ApproximateCreationDateTimePrecision";
 const PRECISIONS: [&str; 2] = ["MILLISECOND", "MICROSECOND"];
@@ -24,7 +24,7 @@ pub struct KinesisFeed {
     pub has_microseconds: bool,
 }
 
-fn source(table: &str, stream: &Stream) -> String {
+fn source(table: &str, stream: &TableStream) -> String {
     format!("table/{table}/stream/{}", label(stream))
 }
 
@@ -45,8 +45,11 @@ pub fn kinesis_feeds(view: &View) -> Result<Vec<KinesisFeed>, CatalogError> {
     Ok(feeds.collect())
 }
 
-pub(super) async fn enable(context: &Context<'_>, fields: &Fields<'_>) -> Result<Value, ApiError> {
-    let begin = |taps: &mut TableTaps, arn: &str| {
+pub(super) async fn enable(
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
+) -> Result<Value, ApiError> {
+    let begin = |taps: &mut TableChangeConsumers, arn: &str| {
         if context.region.kinesis_failure.is_none() {
             return Err(ApiError::validation(
                 "Quorate does not offer Kinesis. Name an endpoint for it with the setting `forward`.",
@@ -69,8 +72,11 @@ pub(super) async fn enable(context: &Context<'_>, fields: &Fields<'_>) -> Result
     .await
 }
 
-pub(super) async fn disable(context: &Context<'_>, fields: &Fields<'_>) -> Result<Value, ApiError> {
-    let end = |taps: &mut TableTaps, arn: &str| {
+pub(super) async fn disable(
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
+) -> Result<Value, ApiError> {
+    let end = |taps: &mut TableChangeConsumers, arn: &str| {
         require_active(taps, arn)?;
         taps.end_kinesis(UnixMillis::now());
         Ok("DISABLING")
@@ -78,7 +84,10 @@ pub(super) async fn disable(context: &Context<'_>, fields: &Fields<'_>) -> Resul
     change(context, fields, "EnableKinesisStreamingConfiguration", end).await
 }
 
-pub(super) async fn update(context: &Context<'_>, fields: &Fields<'_>) -> Result<Value, ApiError> {
+pub(super) async fn update(
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
+) -> Result<Value, ApiError> {
     change(
         context,
         fields,
@@ -88,7 +97,7 @@ pub(super) async fn update(context: &Context<'_>, fields: &Fields<'_>) -> Result
     .await
 }
 
-fn require_active(taps: &TableTaps, arn: &str) -> Result<(), ApiError> {
+fn require_active(taps: &TableChangeConsumers, arn: &str) -> Result<(), ApiError> {
     taps.open_kinesis()
         .filter(|kinesis| kinesis.arn == arn)
         .map(drop)
@@ -101,10 +110,10 @@ fn require_active(taps: &TableTaps, arn: &str) -> Result<(), ApiError> {
 
 /// Changes a table's Kinesis destination. `apply` returns the status for the answer.
 async fn change(
-    context: &Context<'_>,
-    fields: &Fields<'_>,
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
     configuration: &'static str,
-    apply: impl Fn(&mut TableTaps, &str) -> Result<&'static str, ApiError>,
+    apply: impl Fn(&mut TableChangeConsumers, &str) -> Result<&'static str, ApiError>,
 ) -> Result<Value, ApiError> {
     let name = table_of(context, fields.text("TableName")?)?;
     let arn = fields.text("StreamArn")?;
@@ -135,7 +144,7 @@ async fn change(
             .catalog()
             .commit(Txn::new().replace(&read, &record))
             .await?;
-        Ok::<_, Attempt>((record, status))
+        Ok::<_, CatalogUpdateError>((record, status))
     })
     .await?;
     // Enable change capture on all partitions before the caller's next write.
@@ -149,7 +158,10 @@ async fn change(
     )
 }
 
-pub(super) async fn describe(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
+pub(super) async fn describe(
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
+) -> Result<Value, ApiError> {
     let name = named_table(context, body)?;
     let destination = context
         .table(name)

@@ -2,29 +2,34 @@
 
 use serde_json::{Value, json};
 
-use crate::api::constraints::{Body, Fields, Place, Violations};
-use crate::api::context::Context;
+use crate::api::constraints::{ConstraintViolations, JsonFields, JsonRequestBody, ParameterPath};
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
-use crate::api::tables::resource::{Resource, change_resource, named_resource, read_resource};
-use crate::api::tables::rules;
+use crate::api::tables::resource_arn::{
+    TableResourceArn, change_resource, named_resource, read_resource,
+};
+use crate::api::tables::validation;
 use crate::model::TableRecord;
 
 /// The expected revision with which a caller requires that no policy exists yet.
 const NO_POLICY: &str = "NO_POLICY";
 
 /// `PutResourcePolicy`.
-pub(super) async fn put(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
+pub(super) async fn put(
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
+) -> Result<Value, ApiError> {
     let fields = body.fields();
     let policy = fields.string("Policy")?;
     let expected = fields.string("ExpectedRevisionId")?;
     // Ignore `ConfirmRemoveSelfResourceAccess`: no policy restricts an administrator's access key, so a policy can always be
     // removed.
     fields.boolean("ConfirmRemoveSelfResourceAccess")?;
-    let mut violations = Violations::new();
-    violations.required(&Place::of("Policy"), policy);
+    let mut violations = ConstraintViolations::new();
+    violations.required(&ParameterPath::of("Policy"), policy);
     violations.finish()?;
     let resource = named_resource(context, &fields)?;
-    let policy = rules::policy(policy.unwrap_or_default())?;
+    let policy = validation::policy(policy.unwrap_or_default())?;
     let record = change_resource(context, &resource, |record| {
         check_revision(record, expected)?;
         if record.resource_policy.as_ref() != Some(&policy) {
@@ -38,7 +43,10 @@ pub(super) async fn put(context: &Context<'_>, body: &Body<'_>) -> Result<Value,
 }
 
 /// `GetResourcePolicy`.
-pub(super) async fn get(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
+pub(super) async fn get(
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
+) -> Result<Value, ApiError> {
     let resource = named_resource(context, &body.fields())?;
     let record = read_resource(context, &resource).await?.record;
     let policy = record.resource_policy.ok_or_else(|| not_found(&resource))?;
@@ -47,8 +55,11 @@ pub(super) async fn get(context: &Context<'_>, body: &Body<'_>) -> Result<Value,
 }
 
 /// `DeleteResourcePolicy`: no error when there is none and none was expected.
-pub(super) async fn delete(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
-    let fields: Fields<'_> = body.fields();
+pub(super) async fn delete(
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
+) -> Result<Value, ApiError> {
+    let fields: JsonFields<'_> = body.fields();
     let expected = fields.string("ExpectedRevisionId")?;
     let resource = named_resource(context, &fields)?;
     let read = read_resource(context, &resource).await?;
@@ -81,7 +92,7 @@ fn check_revision(record: &TableRecord, expected: Option<&str>) -> Result<(), Ap
     }
 }
 
-fn not_found(resource: &Resource<'_>) -> ApiError {
+fn not_found(resource: &TableResourceArn<'_>) -> ApiError {
     ApiError::dynamodb(
         "PolicyNotFoundException",
         format!(

@@ -2,16 +2,19 @@
 
 use serde_json::{Value, json};
 
-use crate::api::constraints::Body;
-use crate::api::context::Context;
+use crate::api::constraints::JsonRequestBody;
+use crate::api::context::RequestContext;
 use crate::api::error::ApiError;
 use crate::api::tables::request::read_tags;
-use crate::api::tables::resource::{change_resource, named_resource, read_resource};
-use crate::api::tables::rules;
+use crate::api::tables::resource_arn::{change_resource, named_resource, read_resource};
+use crate::api::tables::validation;
 use crate::model::{TableRecord, TableStatus};
 
 /// `TagResource`: sets tags.
-pub(super) async fn tag(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
+pub(super) async fn tag(
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
+) -> Result<Value, ApiError> {
     let fields = body.fields();
     let requests = read_tags(&fields)?;
     let resource = named_resource(context, &fields)?;
@@ -21,7 +24,7 @@ pub(super) async fn tag(context: &Context<'_>, body: &Body<'_>) -> Result<Value,
             "Atleast one Tag needs to be provided as Input.",
         ));
     }
-    let tags = rules::tags(&requests)?;
+    let tags = validation::tags(&requests)?;
     change_resource(context, &resource, |record| {
         settled(resource.name, record)?;
         record.tags.extend(tags.clone());
@@ -30,9 +33,9 @@ pub(super) async fn tag(context: &Context<'_>, body: &Body<'_>) -> Result<Value,
             .keys()
             .filter(|key| !key.starts_with("aws:"))
             .count()
-            > rules::TAGS_MAX
+            > validation::TAGS_MAX
         {
-            return Err(rules::too_many_tags());
+            return Err(validation::too_many_tags());
         }
         Ok(())
     })
@@ -41,7 +44,10 @@ pub(super) async fn tag(context: &Context<'_>, body: &Body<'_>) -> Result<Value,
 }
 
 /// `UntagResource`: removes tags; one that is not there is no error.
-pub(super) async fn untag(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
+pub(super) async fn untag(
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
+) -> Result<Value, ApiError> {
     let fields = body.fields();
     let keys = fields.strings("TagKeys")?;
     let resource = named_resource(context, &fields)?;
@@ -51,12 +57,12 @@ pub(super) async fn untag(context: &Context<'_>, body: &Body<'_>) -> Result<Valu
             "Atleast one Tag Key needs to be provided as Input.",
         ));
     }
-    if keys.len() > rules::TAGS_MAX {
-        return Err(rules::too_many_tags());
+    if keys.len() > validation::TAGS_MAX {
+        return Err(validation::too_many_tags());
     }
     let keys: Vec<&str> = keys
         .into_iter()
-        .map(rules::tag_key)
+        .map(validation::tag_key)
         .collect::<Result<_, _>>()?;
     if let Some(key) = keys.iter().find(|key| key.starts_with("aws:")) {
         return Err(ApiError::validation(format!(
@@ -75,7 +81,10 @@ pub(super) async fn untag(context: &Context<'_>, body: &Body<'_>) -> Result<Valu
 }
 
 /// `ListTagsOfResource`: all tags, in the order of their keys. AWS's model has pagination, but AWS never paginates.
-pub(super) async fn list(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
+pub(super) async fn list(
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
+) -> Result<Value, ApiError> {
     let fields = body.fields();
     fields.string("NextToken")?;
     let resource = named_resource(context, &fields)?;

@@ -5,19 +5,23 @@ use quorate_control::{Txn, retry};
 use serde_json::{Value, json};
 
 use crate::api::constraints::{
-    Body, Place, Violations, check_table_name, required_table_name, table_of,
+    ConstraintViolations, JsonRequestBody, ParameterPath, check_table_name, required_table_name,
+    table_of,
 };
-use crate::api::context::{Attempt, Context};
+use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::tables::describe::status;
-use crate::api::tables::read::named_table;
+use crate::api::tables::describe_and_list::named_table;
 use crate::api::tables::replicas;
 use crate::model::{TableRecord, TableStatus, TimeToLive, TtlStatus};
 
 const NAME_LENGTH_MAX: usize = 255;
 
 /// `UpdateTimeToLive`.
-pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
+pub(super) async fn update(
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
+) -> Result<Value, ApiError> {
     const NAME: &str = "TimeToLiveSpecification";
     let fields = body.fields();
     let table = fields.string("TableName")?;
@@ -26,9 +30,9 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
     let attribute = requested.string("AttributeName")?;
     fields.all_known()?;
     required_table_name(table)?;
-    let mut violations = Violations::new();
+    let mut violations = ConstraintViolations::new();
     check_table_name(&mut violations, table);
-    let here = Place::of(NAME);
+    let here = ParameterPath::of(NAME);
     violations.required(&here, fields.get(NAME));
     if fields.get(NAME).is_some() {
         violations.required(&here.member("Enabled"), enabled.as_ref());
@@ -53,11 +57,11 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
 }
 
 async fn switch(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
     attribute: &str,
     enabled: bool,
-) -> Result<(), Attempt> {
+) -> Result<(), CatalogUpdateError> {
     let read = context.table(name).await?;
     context.require_key(&read.record)?;
     let ttl = switched(
@@ -131,7 +135,10 @@ fn switched(
 }
 
 /// `DescribeTimeToLive`.
-pub(super) async fn describe(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
+pub(super) async fn describe(
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
+) -> Result<Value, ApiError> {
     let name = named_table(context, body)?;
     let table = context.table(name).await?.record;
     if matches!(table.status, TableStatus::Creating | TableStatus::Deleting) {

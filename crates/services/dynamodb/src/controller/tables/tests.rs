@@ -76,33 +76,33 @@ fn nodes() -> Vec<NodeId> {
 }
 
 /// The test fixture: a catalog with one DynamoDB table, on which tests run the controller's steps.
-struct World {
+struct ControllerFixture {
     catalog: Catalog,
     alive: Vec<NodeId>,
 }
 
-impl World {
-    async fn new(record: TableRecord) -> World {
+impl ControllerFixture {
+    async fn new(record: TableRecord) -> ControllerFixture {
         let catalog = Catalog::in_memory();
         let txn = Txn::new().insert(NAME, &record);
         catalog.commit(txn).await.unwrap();
-        World {
+        ControllerFixture {
             catalog,
             alive: nodes(),
         }
     }
 
-    fn table(&self) -> Option<Stored<TableRecord>> {
+    fn table(&self) -> Option<StoredRecord<TableRecord>> {
         self.catalog.view().read(NAME).unwrap()
     }
 
-    fn partitions(&self) -> Vec<Stored<PartitionRecord>> {
+    fn partitions(&self) -> Vec<StoredRecord<PartitionRecord>> {
         self.catalog.view().list().unwrap()
     }
 
     fn decide(&self) -> TableDecision {
         let partitions = self.partitions();
-        let placement = Placement::new(&self.alive, partitions.iter().map(|p| &p.record));
+        let placement = ReplicaPlacer::new(&self.alive, partitions.iter().map(|p| &p.record));
         let table = self.table().unwrap();
         decide_table(&table, &partitions, &placement, UnixMillis(10_000))
     }
@@ -157,7 +157,7 @@ impl World {
 async fn a_new_table_is_placed_and_active_once_all_partitions_serve() {
     let mut record = table(TableStatus::Creating);
     record.global_indexes.push(index(1, IndexStatus::Creating));
-    let world = World::new(record).await;
+    let world = ControllerFixture::new(record).await;
     assert!(world.step().await);
     let partitions = world.partitions();
     let own: Vec<_> = of_index(&partitions, IndexNumber::TABLE).collect();
@@ -178,7 +178,7 @@ async fn a_new_table_is_placed_and_active_once_all_partitions_serve() {
 
 #[tokio::test]
 async fn nothing_is_placed_while_no_node_is_alive() {
-    let mut world = World::new(table(TableStatus::Creating)).await;
+    let mut world = ControllerFixture::new(table(TableStatus::Creating)).await;
     world.alive.clear();
     assert!(!world.step().await);
     assert_eq!(world.status(), TableStatus::Creating);
@@ -186,7 +186,7 @@ async fn nothing_is_placed_while_no_node_is_alive() {
 
 #[tokio::test]
 async fn an_added_index_is_placed_then_filled_then_active() {
-    let world = World::new(table(TableStatus::Creating)).await;
+    let world = ControllerFixture::new(table(TableStatus::Creating)).await;
     world.step().await;
     world.all_serve().await;
     world.step().await;
@@ -228,7 +228,7 @@ async fn a_removed_index_loses_its_partitions_first_and_its_attributes_last() {
         name: "k1".into(),
         scalar: ScalarType::S,
     });
-    let world = World::new(record).await;
+    let world = ControllerFixture::new(record).await;
     world.step().await;
     world.all_serve().await;
     world.step().await;
@@ -253,7 +253,7 @@ async fn a_removed_index_loses_its_partitions_first_and_its_attributes_last() {
 async fn an_update_without_anything_to_wait_for_is_done_at_once() {
     let mut record = table(TableStatus::Updating);
     record.global_indexes.push(index(1, IndexStatus::Updating));
-    let world = World::new(record).await;
+    let world = ControllerFixture::new(record).await;
     assert!(world.step().await);
     assert_eq!(world.status(), TableStatus::Active);
     assert_eq!(world.index().status, IndexStatus::Active);
@@ -262,7 +262,7 @@ async fn an_update_without_anything_to_wait_for_is_done_at_once() {
 
 #[tokio::test]
 async fn a_deleted_table_goes_after_its_partitions() {
-    let world = World::new(table(TableStatus::Creating)).await;
+    let world = ControllerFixture::new(table(TableStatus::Creating)).await;
     world.step().await;
     world
         .change(|record| record.status = TableStatus::Deleting)
@@ -287,7 +287,7 @@ async fn ttl_is_switched_after_a_delay() {
                 status: from,
                 changed_at: UnixMillis(changed_at),
             });
-            let world = World::new(record).await;
+            let world = ControllerFixture::new(record).await;
             world.step().await;
             let ttl = world.table().unwrap().record.ttl.unwrap();
             assert_eq!(ttl.status, expected);
@@ -297,7 +297,7 @@ async fn ttl_is_switched_after_a_delay() {
 
 #[tokio::test]
 async fn a_step_is_not_made_on_records_that_changed_since() {
-    let world = World::new(table(TableStatus::Creating)).await;
+    let world = ControllerFixture::new(table(TableStatus::Creating)).await;
     let read = world.table().unwrap();
     let decision = world.decide();
     world

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_engines::sentinel::WatchedReplica;
 
-use crate::agent::driver::StepError;
-use crate::agent::host::AgentHost;
+use crate::agent::dependencies::AgentHost;
+use crate::agent::reconcile_loop::ReconcileError;
 use crate::model::{Cache, Shard};
 
 /// How long a replica is paused so that it acknowledges no writes of a suspected primary. It outlasts a failover that began just
@@ -75,10 +75,10 @@ impl AgentHost {
     /// Over a flapping link, one replica may just have acknowledged a write that an earlier-paused one lacks.
     pub(super) async fn await_ranking(
         &self,
-        cache: &Stored<Cache>,
+        cache: &StoredRecord<Cache>,
         shard: &Shard,
         offsets: &BTreeMap<SocketAddr, u64>,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), ReconcileError> {
         let primary = shard
             .primary_member()
             .and_then(|member| member.node.as_ref());
@@ -114,8 +114,8 @@ impl AgentHost {
         cache: &Cache,
         replica: SocketAddr,
         primary: SocketAddr,
-    ) -> Result<Option<u64>, StepError> {
-        let client = self.reach(cache, replica)?;
+    ) -> Result<Option<u64>, ReconcileError> {
+        let client = self.peer_client(cache, replica)?;
         let link = client.info().await?.replica;
         // Pause the replica even if its replication link is down: it reconnects as soon as the primary resumes.
         if link.is_some_and(|link| link.primary == Some(primary)) {

@@ -3,9 +3,9 @@
 //!
 //! Invariant: a Sentinel's choice of primary is recorded only when its configuration epoch is above the record's `elected`.
 
+mod down_after;
 mod fence;
-mod others;
-mod patience;
+mod peers;
 mod process;
 mod supervisor;
 

@@ -10,10 +10,10 @@ use quorate_engines::EngineError;
 use quorate_engines::redis::{RedisPaths, RedisTls};
 use quorate_engines::sentinel::{RunningSentinel, SentinelConfig, SentinelServer};
 
-use crate::agent::driver::StepError;
-use crate::agent::marker::Marker;
+use crate::agent::marker_file::MemberMarkerFile;
+use crate::agent::reconcile_loop::ReconcileError;
 use crate::agent::sentinel::supervisor::SentinelSupervisor;
-use crate::model::{Sentinel, SentinelPasswords};
+use crate::model::{NodeSentinels, SentinelPasswords};
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// The catalog id of the record with the passwords that all Sentinels share.
@@ -21,11 +21,11 @@ pub(super) const PASSWORDS: &str = "region";
 
 impl SentinelSupervisor {
     /// Starts the Sentinel on its folder, and tells the catalog where it listens.
-    pub(super) async fn start(&self, epoch: u64) -> Result<RunningSentinel, StepError> {
+    pub(super) async fn start(&self, epoch: u64) -> Result<RunningSentinel, ReconcileError> {
         let host = &self.host;
         let program = host.sentinel();
         let program = program.ok_or_else(|| {
-            StepError::Host(String::from(
+            ReconcileError::Host(String::from(
                 "no Sentinel on this host: install the package `redis-server`",
             ))
         })?;
@@ -39,11 +39,11 @@ impl SentinelSupervisor {
         if self.tls == RedisTls::Only {
             paths.write_tls(&host.account, &host.certificates()?)?;
         }
-        let port = match Marker::read(&root)? {
+        let port = match MemberMarkerFile::read(&root)? {
             Some(marker) => marker.port,
             None => {
                 let port = host.free_port(false)?;
-                Marker::new(0, port).write(&root)?;
+                MemberMarkerFile::new(0, port).write(&root)?;
                 port
             }
         };
@@ -61,7 +61,7 @@ impl SentinelSupervisor {
             .start(config, START_TIMEOUT)
             .await;
         if let Err(EngineError::PortInUse { .. }) = &started {
-            Marker::new(0, host.free_port(false)?).write(&root)?;
+            MemberMarkerFile::new(0, host.free_port(false)?).write(&root)?;
         }
         let started = started?;
         self.register(listen, passwords.client).await?;
@@ -76,9 +76,9 @@ impl SentinelSupervisor {
         let catalog = &self.host.catalog;
         let id = self.host.config.node.as_str();
         loop {
-            let read = catalog.read::<Sentinel>(id).await?;
+            let read = catalog.read::<NodeSentinels>(id).await?;
             let mut record = read.as_ref().map_or_else(
-                || Sentinel {
+                || NodeSentinels {
                     plain: None,
                     tls: None,
                     client_password: client_password.clone(),

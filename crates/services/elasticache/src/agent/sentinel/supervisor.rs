@@ -9,16 +9,18 @@ use futures_util::future::try_join_all;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use quorate_control::{CatalogError, Stored, next_tick};
+use quorate_control::{CatalogError, StoredRecord, next_tick};
 use quorate_engines::redis::RedisTls;
-use quorate_engines::sentinel::{RunningSentinel, SentinelEvents, WatchedMaster, Watching};
+use quorate_engines::sentinel::{
+    RunningSentinel, SentinelEvents, SentinelMonitorSettings, WatchedMaster,
+};
 
-use crate::agent::driver::StepError;
-use crate::agent::election::Election;
-use crate::agent::host::AgentHost;
-use crate::agent::sentinel::others::introduce;
-use crate::decide::successor::{is_blind, primary_to_watch, quorum};
-use crate::model::{Cache, Desired, Shard, ShardNumber, Watched};
+use crate::agent::dependencies::AgentHost;
+use crate::agent::election::ElectedPrimary;
+use crate::agent::reconcile_loop::ReconcileError;
+use crate::agent::sentinel::peers::introduce;
+use crate::decide::failover::{needs_primary_address, primary_to_watch, quorum};
+use crate::model::{Cache, DesiredState, SentinelCacheView, Shard, ShardNumber};
 
 /// The longest interval between polls of the Sentinel. It pushes election events itself.
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -64,7 +66,7 @@ async fn run_sentinel(host: Arc<AgentHost>, tls: RedisTls, stop: CancellationTok
         tokio::select! {
             () = next_tick(pause) => continue,
             () = polling.alerted() => {}
-            () = supervisor.turned() => {}
+            () = supervisor.await_new_primary() => {}
             _ = wakeup.changed() => {}
             () = stop.cancelled() => break,
         }
@@ -78,8 +80,8 @@ async fn run_sentinel(host: Arc<AgentHost>, tls: RedisTls, stop: CancellationTok
 }
 
 /// A primary that the Sentinel should monitor, under its cache's name.
-struct Wanted {
-    cache: Stored<Cache>,
+struct PrimaryToMonitor {
+    cache: StoredRecord<Cache>,
     shard: ShardNumber,
     primary: SocketAddr,
     elected: u64,
@@ -109,14 +111,14 @@ impl MonitoredCache {
     /// Whether this Sentinel has finished an election whose epoch the catalog has already reached, so that its monitoring must be
     /// reset. Until the reset, it keeps trying to publish the result on the server. The reset also lets the catalog win if it names
     /// another primary at the same epoch.
-    fn is_overtaken(&self, master: &WatchedMaster, wanted: &Wanted) -> bool {
+    fn is_overtaken(&self, master: &WatchedMaster, wanted: &PrimaryToMonitor) -> bool {
         let epoch = master.config_epoch;
         !master.failing_over && epoch > self.elected && epoch <= wanted.elected
     }
 }
 
 impl SentinelSupervisor {
-    async fn poll_once(&mut self) -> Result<(), StepError> {
+    async fn poll_once(&mut self) -> Result<(), ReconcileError> {
         if let Some(exit) = self.running.as_ref().and_then(|r| r.process().exit()) {
             tracing::warn!(?exit, "the Sentinel has ended");
             self.running = None;
@@ -143,10 +145,10 @@ impl SentinelSupervisor {
     }
 
     /// Waits until the Sentinel announces a new primary. Never returns if no Sentinel is running.
-    async fn turned(&mut self) {
+    async fn await_new_primary(&mut self) {
         match &mut self.events {
             Some(events) => {
-                if !events.turned().await {
+                if !events.wait_for_new_primary().await {
                     self.events = None;
                 }
             }
@@ -155,7 +157,10 @@ impl SentinelSupervisor {
     }
 
     /// Reconciles the Sentinel's monitored primaries with `wanted`, and records its elections.
-    async fn watch(&mut self, wanted: &BTreeMap<String, Wanted>) -> Result<(), StepError> {
+    async fn watch(
+        &mut self,
+        wanted: &BTreeMap<String, PrimaryToMonitor>,
+    ) -> Result<(), ReconcileError> {
         let Some(sentinel) = &self.running else {
             return Ok(());
         };
@@ -173,7 +178,7 @@ impl SentinelSupervisor {
             both.is_none_or(|(reported, wanted)| {
                 reported.resource_id != wanted.cache.record.resource_id
                     || reported.is_overtaken(master, wanted)
-                    || is_blind(seen(master), master.address, wanted.primary)
+                    || needs_primary_address(seen(master), master.address, wanted.primary)
             })
         };
         let stale: Vec<&WatchedMaster> = masters.iter().filter(is_stale).collect();
@@ -206,10 +211,10 @@ impl SentinelSupervisor {
                 self.host
                     .note_election(&master.name, master.address, seen(master));
                 let shard = wanted.cache.record.topology.shards.get(&wanted.shard);
-                if let Some(leader) = shard.and_then(|shard| shard.member_at(master.address)) {
-                    let election = Election {
+                if let Some(elected) = shard.and_then(|shard| shard.member_at(master.address)) {
+                    let election = ElectedPrimary {
                         shard: wanted.shard,
-                        leader,
+                        elected,
                         config_epoch: master.config_epoch,
                     };
                     self.host.take_over(&wanted.cache, election).await?;
@@ -231,7 +236,10 @@ impl SentinelSupervisor {
     }
 
     /// Makes the Sentinel monitor those primaries in `all` that it does not monitor yet.
-    async fn begin_watching(&mut self, all: &BTreeMap<String, Wanted>) -> Result<(), StepError> {
+    async fn begin_watching(
+        &mut self,
+        all: &BTreeMap<String, PrimaryToMonitor>,
+    ) -> Result<(), ReconcileError> {
         let Some(sentinel) = &self.running else {
             return Ok(());
         };
@@ -250,10 +258,10 @@ impl SentinelSupervisor {
             else {
                 continue;
             };
-            let watching = Watching {
+            let watching = SentinelMonitorSettings {
                 name: name.clone(),
                 primary: wanted.primary,
-                quorum: quorum(Watched::default()),
+                quorum: quorum(SentinelCacheView::default()),
                 password: wanted.cache.record.inner_password.clone(),
                 hides_config: wanted.cache.record.hides_config,
             };
@@ -274,7 +282,7 @@ impl SentinelSupervisor {
     }
 
     /// Records in the catalog that this Sentinel has stopped monitoring the shards whose planned switchover waits for that.
-    async fn release(&self) -> Result<(), StepError> {
+    async fn release(&self) -> Result<(), ReconcileError> {
         let node = &self.host.config.node;
         for cache in self.host.catalog.view().table::<Cache>()?.iter() {
             if self.watching.contains_key(&cache.id) || !self.is_in_charge(&cache.record) {
@@ -307,17 +315,17 @@ impl SentinelSupervisor {
     }
 
     /// The primaries that this Sentinel should monitor, by cache name.
-    fn wanted(&self) -> Result<BTreeMap<String, Wanted>, CatalogError> {
+    fn wanted(&self) -> Result<BTreeMap<String, PrimaryToMonitor>, CatalogError> {
         let mut wanted = BTreeMap::new();
         for cache in self.host.catalog.view().table::<Cache>()?.iter() {
             let record = &cache.record;
-            let served = record.desired == Desired::Running && self.is_in_charge(record);
+            let served = record.desired == DesiredState::Running && self.is_in_charge(record);
             let Some((number, shard)) = record.topology.shards.iter().next().filter(|_| served)
             else {
                 continue;
             };
             if let Some(primary) = primary_to_watch(record, shard) {
-                let entry = Wanted {
+                let entry = PrimaryToMonitor {
                     cache: cache.clone(),
                     shard: *number,
                     primary,
@@ -330,8 +338,8 @@ impl SentinelSupervisor {
     }
 }
 
-pub(super) fn seen(master: &WatchedMaster) -> Watched {
-    Watched {
+pub(super) fn seen(master: &WatchedMaster) -> SentinelCacheView {
+    SentinelCacheView {
         others: master.other_sentinels,
         replicas: master.replicas,
         down: master.down,

@@ -4,17 +4,21 @@ use std::collections::BTreeMap;
 
 use quorate_base::{Epoch, Revision, UnixMillis, ZoneName};
 use quorate_control::{
-    CatalogError, Endpoint, EndpointAddress, PortTable, Stored, Txn, key_of, retry,
+    CatalogError, Endpoint, EndpointAddress, PortTable, StoredRecord, Txn, key_of, retry,
 };
 use rand::RngExt;
 
-use crate::api::cache::Caches;
-use crate::api::engines::Engines;
-use crate::api::{Context, ElastiCacheError, Kind, Result, parameter_group, subnet_group, user};
-use crate::decide::endpoints::{Sights, decide_endpoints};
+use crate::api::cache::CacheInventory;
+use crate::api::engines::AvailableEngines;
+use crate::api::{
+    ElastiCacheError, ErrorResourceKind, RequestContext, Result, parameter_group, subnet_group,
+    user,
+};
+use crate::decide::endpoints::{ObservedMemberStates, decide_endpoints};
 use crate::model::{
-    Auth, Cache, CacheKind, Desired, Member, MemberNumber, Order, PendingChanges, Settings, Shard,
-    ShardNumber, SlotRange, Snapshot, SnapshotStatus, Status, Tag, Topology,
+    Cache, CacheKind, CacheOperation, CacheSettings, CacheStatus, CacheTopology, ClientAuth,
+    DesiredState, MemberNumber, PendingChanges, Shard, ShardMember, ShardNumber, SlotRange,
+    Snapshot, SnapshotStatus, Tag,
 };
 
 const RESOURCE_ID_LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
@@ -22,22 +26,22 @@ const RESOURCE_ID_LENGTH: usize = 20;
 const PASSWORD_BYTES: usize = 32;
 
 /// The plan for one shard of a new cache: its slots, and the requested zone of each node.
-pub(crate) struct ShardPlan {
+pub(crate) struct NewShardPlan {
     pub(crate) slots: Vec<SlotRange>,
     pub(crate) zones: Vec<Option<ZoneName>>,
 }
 
 /// The validated plan of a new cache.
-pub(crate) struct Plan {
+pub(crate) struct NewCachePlan {
     pub(crate) kind: CacheKind,
-    pub(crate) settings: Settings,
-    pub(crate) shards: Vec<ShardPlan>,
+    pub(crate) settings: CacheSettings,
+    pub(crate) shards: Vec<NewShardPlan>,
     pub(crate) restore_from: Option<String>,
     pub(crate) tags: Vec<Tag>,
 }
 
 /// Reserves an address with the wanted port. If that port is taken on every address, uses one from the endpoints' range.
-pub(crate) fn reserve(context: &Context<'_>, wanted: u16) -> Result<EndpointAddress> {
+pub(crate) fn reserve(context: &RequestContext<'_>, wanted: u16) -> Result<EndpointAddress> {
     let reserved = context.region.ports.reserve_new(wanted);
     reserved.ok_or_else(|| no_port(wanted))
 }
@@ -48,11 +52,11 @@ fn no_port(wanted: u16) -> ElastiCacheError {
     ))
 }
 
-impl Plan {
+impl NewCachePlan {
     /// The main endpoint, and the reader endpoint of a cache that has one.
     fn reserve_endpoints(
         &self,
-        context: &Context<'_>,
+        context: &RequestContext<'_>,
     ) -> Result<(EndpointAddress, Option<EndpointAddress>)> {
         let wanted = self.settings.port_asked;
         let main = reserve(context, wanted)?;
@@ -76,7 +80,7 @@ impl Plan {
     }
 
     /// Gives an opened copy the logins, security groups and encryption of its cache. A token is known only by its hash, so no request could.
-    async fn inherit_protection(&mut self, context: &Context<'_>) -> Result<()> {
+    async fn inherit_protection(&mut self, context: &RequestContext<'_>) -> Result<()> {
         let source = match &self.restore_from {
             Some(name) => context.read::<Snapshot>(name).await?,
             None => None,
@@ -88,7 +92,7 @@ impl Plan {
             return Ok(());
         };
         let (own, source) = (&mut self.settings, source.settings);
-        if own.auth == Auth::None {
+        if own.auth == ClientAuth::None {
             own.auth = source.auth;
         }
         if own.security_groups.is_empty() {
@@ -103,7 +107,7 @@ impl Plan {
         Ok(())
     }
 
-    fn cache(mut self, context: &Context<'_>, hides_config: bool) -> Result<Cache> {
+    fn cache(mut self, context: &RequestContext<'_>, hides_config: bool) -> Result<Cache> {
         context.bind_key(&mut self.settings)?;
         let now = UnixMillis::now();
         let wanted = self.settings.port_asked;
@@ -129,7 +133,7 @@ impl Plan {
                     _ if self.settings.is_serverless() => endpoint,
                     _ => reserve(context, wanted)?,
                 };
-                let member = Member::requested(at, zone, now);
+                let member = ShardMember::requested(at, zone, now);
                 shard.members.insert(MemberNumber(number), member);
                 shard.last_member = number;
             }
@@ -142,7 +146,7 @@ impl Plan {
             .skip(self.settings.shards.into())
             .copied()
             .collect();
-        let removal = (!extra.is_empty()).then_some(Order::RemoveShards(extra));
+        let removal = (!extra.is_empty()).then_some(CacheOperation::RemoveShards(extra));
         Ok(Cache {
             kind: self.kind,
             resource_id: resource_id(),
@@ -150,10 +154,10 @@ impl Plan {
             settings: self.settings,
             pending: PendingChanges::default(),
             orders: removal.into_iter().collect(),
-            desired: Desired::Running,
-            status: Status::Creating,
+            desired: DesiredState::Running,
+            status: CacheStatus::Creating,
             status_detail: None,
-            topology: Topology { shards },
+            topology: CacheTopology { shards },
             endpoint,
             reader,
             inner_password: hex::encode(rand::rng().random::<[u8; PASSWORD_BYTES]>()),
@@ -170,25 +174,25 @@ impl Plan {
 
 /// Writes a new cache with its endpoints, in one transaction.
 pub(crate) async fn write_new(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     id: &str,
-    plan: Plan,
-) -> Result<Stored<Cache>> {
-    write_new_telling(context, id, plan, &[]).await
+    plan: NewCachePlan,
+) -> Result<StoredRecord<Cache>> {
+    write_new_with_events(context, id, plan, &[]).await
 }
 
 /// Writes a new cache and its endpoints to the catalog in one transaction, and emits an event for each message in `notices`.
-pub(crate) async fn write_new_telling(
-    context: &Context<'_>,
+pub(crate) async fn write_new_with_events(
+    context: &RequestContext<'_>,
     id: &str,
-    mut plan: Plan,
+    mut plan: NewCachePlan,
     notices: &[String],
-) -> Result<Stored<Cache>> {
+) -> Result<StoredRecord<Cache>> {
     plan.inherit_protection(context).await?;
     let kind = match plan.kind {
-        _ if plan.settings.is_serverless() => Kind::ServerlessCache,
-        CacheKind::ReplicationGroup => Kind::ReplicationGroup,
-        CacheKind::LoneNode | CacheKind::Memcached => Kind::CacheCluster,
+        _ if plan.settings.is_serverless() => ErrorResourceKind::ServerlessCache,
+        CacheKind::ReplicationGroup => ErrorResourceKind::ReplicationGroup,
+        CacheKind::LoneNode | CacheKind::Memcached => ErrorResourceKind::CacheCluster,
     };
     require_free(context, id, kind).await?;
     if plan.settings.is_encrypted_at_rest()
@@ -196,10 +200,16 @@ pub(crate) async fn write_new_telling(
     {
         return crate::api::error::refused(why);
     }
-    let hides_config = Engines::read(context).await?.hide_config(context);
+    let hides_config = AvailableEngines::read(context).await?.hide_config(context);
     let cache = plan.cache(context, hides_config)?;
     let address = context.region.endpoint_address;
-    let endpoints = decide_endpoints(id, &cache, &Sights::new(), &BTreeMap::new(), address);
+    let endpoints = decide_endpoints(
+        id,
+        &cache,
+        &ObservedMemberStates::new(),
+        &BTreeMap::new(),
+        address,
+    );
     let revision: Revision = retry(|| async {
         require_free(context, id, kind).await?;
         let mut txn = hold_references(context, &cache).await?.insert(id, &cache);
@@ -218,23 +228,27 @@ pub(crate) async fn write_new_telling(
         context.commit(txn).await
     })
     .await?;
-    Ok(Stored {
+    Ok(StoredRecord {
         id: id.to_owned(),
         revision,
         record: cache,
     })
 }
 
-fn substitution_notice(settings: &Settings) -> Option<String> {
+fn substitution_notice(settings: &CacheSettings) -> Option<String> {
     let engine = settings.engine;
     let runs = &settings.engine_version;
     let reported = settings.version_asked.as_ref()?;
-    (!crate::offerings::stands_for(engine, runs, reported))
+    (!crate::offerings::can_substitute_for(engine, runs, reported))
         .then(|| format!("{engine} {runs} runs in place of {reported}, which no host has. `quorate engine add` installs other versions."))
 }
 
-async fn require_free(context: &Context<'_>, id: &str, kind: Kind) -> Result<()> {
-    if !Caches::read(context).await?.is_taken(id) {
+async fn require_free(
+    context: &RequestContext<'_>,
+    id: &str,
+    kind: ErrorResourceKind,
+) -> Result<()> {
+    if !CacheInventory::read(context).await?.is_taken(id) {
         return Ok(());
     }
     Err(ElastiCacheError::AlreadyExists(kind, id.to_owned()))
@@ -242,7 +256,7 @@ async fn require_free(context: &Context<'_>, id: &str, kind: Kind) -> Result<()>
 
 /// Returns a transaction that rewrites a new cache's parameter, subnet and user groups and its source snapshot unchanged. A
 /// concurrent deletion of any of them then gets a write conflict.
-async fn hold_references(context: &Context<'_>, cache: &Cache) -> Result<Txn> {
+async fn hold_references(context: &RequestContext<'_>, cache: &Cache) -> Result<Txn> {
     let parameters = parameter_group::find(context, &cache.settings.parameter_group).await?;
     let (_, subnets) = subnet_group::find(context, &cache.settings.subnet_group).await?;
     let txn = Txn::new().hold(&parameters.stored).hold(&subnets);
@@ -251,7 +265,7 @@ async fn hold_references(context: &Context<'_>, cache: &Cache) -> Result<Txn> {
         let read = context.read::<Snapshot>(name).await?;
         let snapshot = read
             .filter(|snapshot| snapshot.record.status == SnapshotStatus::Available)
-            .ok_or_else(|| ElastiCacheError::NotFound(Kind::Snapshot, name.clone()))?;
+            .ok_or_else(|| ElastiCacheError::NotFound(ErrorResourceKind::Snapshot, name.clone()))?;
         context.require_key(&snapshot.record.settings)?;
         txn = txn.hold(&snapshot);
     }

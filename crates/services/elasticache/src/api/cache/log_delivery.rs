@@ -1,19 +1,19 @@
 //! `LogDeliveryConfigurations`: where a cache's logs are to go.
 
-use quorate_wire::query::Params;
-use quorate_wire::xml::Element;
+use quorate_wire::query::QueryParams;
+use quorate_wire::xml::XmlElement;
 
-use crate::api::{Result, check, refused};
-use crate::model::{Engine, LogDelivery, LogDestination, Settings};
+use crate::api::{Result, refused, validation};
+use crate::model::{CacheEngine, CacheSettings, LogDelivery, LogDestination};
 
 const LOG_TYPES: [&str; 2] = ["slow-log", "engine-log"];
 const FORMATS: [&str; 2] = ["json", "text"];
 
 /// Applies the request's delivery settings for each log type. A type that it omits is unchanged.
-pub(super) fn change(params: &Params<'_>, settings: &mut Settings) -> Result<bool> {
+pub(super) fn change(params: &QueryParams<'_>, settings: &mut CacheSettings) -> Result<bool> {
     let list = "LogDeliveryConfigurations";
     let given = params.structures(list, "LogDeliveryConfigurationRequest");
-    if !given.is_empty() && settings.engine == Engine::Memcached {
+    if !given.is_empty() && settings.engine == CacheEngine::Memcached {
         return refused("Log delivery is only supported for redis and valkey.");
     }
     for requested in &given {
@@ -31,7 +31,7 @@ pub(super) fn change(params: &Params<'_>, settings: &mut Settings) -> Result<boo
     Ok(!given.is_empty())
 }
 
-fn destination(requested: &Params<'_>) -> Result<LogDestination> {
+fn destination(requested: &QueryParams<'_>) -> Result<LogDestination> {
     let kinds = ["cloudwatch-logs", "kinesis-firehose"];
     let name = |name: &str| requested.required(name).map(str::to_owned);
     Ok(
@@ -47,28 +47,28 @@ fn destination(requested: &Params<'_>) -> Result<LogDestination> {
     )
 }
 
-fn one_of(requested: &Params<'_>, name: &str, known: &[&str]) -> Result<String> {
-    check::word(requested, name, known)?;
+fn one_of(requested: &QueryParams<'_>, name: &str, known: &[&str]) -> Result<String> {
+    validation::word(requested, name, known)?;
     Ok(requested.required(name)?.to_owned())
 }
 
 /// A cache's `LogDeliveryConfigurations` XML element.
-pub(crate) fn to_element(logs: &[LogDelivery]) -> Element {
-    Element::list("LogDeliveryConfigurations", logs, |log| {
+pub(crate) fn to_element(logs: &[LogDelivery]) -> XmlElement {
+    XmlElement::list("LogDeliveryConfigurations", logs, |log| {
         let (kind, details) = match &log.destination {
             LogDestination::CloudWatchLogs(group) => (
                 "cloudwatch-logs",
-                Element::new("CloudWatchLogsDetails").field("LogGroup", group),
+                XmlElement::new("CloudWatchLogsDetails").field("LogGroup", group),
             ),
             LogDestination::KinesisFirehose(stream) => (
                 "kinesis-firehose",
-                Element::new("KinesisFirehoseDetails").field("DeliveryStream", stream),
+                XmlElement::new("KinesisFirehoseDetails").field("DeliveryStream", stream),
             ),
         };
-        Element::new("LogDeliveryConfiguration")
+        XmlElement::new("LogDeliveryConfiguration")
             .field("LogType", &log.log_type)
             .field("DestinationType", kind)
-            .with(Element::new("DestinationDetails").with(details))
+            .with(XmlElement::new("DestinationDetails").with(details))
             .field("LogFormat", &log.format)
             .field("Status", "active")
     })

@@ -2,14 +2,14 @@
 //! a cache or one of its members.
 
 mod create;
-mod found;
 mod log_delivery;
+mod lookup;
 mod modify;
 mod request;
 
-pub(crate) use create::{Plan, ShardPlan, reserve, write_new, write_new_telling};
-pub(crate) use found::{Caches, ClusterRef, member_id};
+pub(crate) use create::{NewCachePlan, NewShardPlan, reserve, write_new, write_new_with_events};
 pub(crate) use log_delivery::to_element as log_delivery_element;
+pub(crate) use lookup::{CacheClusterRef, CacheInventory, member_id};
 pub(crate) use modify::{
     change_settings, change_version, change_waiting, finish, requested_engine,
 };

@@ -3,30 +3,32 @@
 //! A setting that needs no engine restart is written to the cache's record at once, where agents see it. Other settings go into the
 //! record's `pending`. The controller applies those, at once or in the maintenance window.
 
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 
 use crate::api::cache::log_delivery;
 use crate::api::cache::request::require_family;
-use crate::api::engines::{self, Engines};
-use crate::api::members::table_of;
-use crate::api::{Context, ElastiCacheError, Result, check, invalid, parameter_group, refused};
-use crate::model::{Cache, Engine, ParameterGroup, Status};
+use crate::api::engines::{self, AvailableEngines};
+use crate::api::request_params::table_of;
+use crate::api::{
+    ElastiCacheError, RequestContext, Result, invalid, parameter_group, refused, validation,
+};
+use crate::model::{Cache, CacheEngine, CacheStatus, ParameterGroup};
 use crate::offerings::{default_group, family_of_any_version, version_key};
 
 /// Applies the settings that take effect immediately, without an engine restart.
-pub(crate) fn change_settings(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
+pub(crate) fn change_settings(context: &RequestContext<'_>, cache: &mut Cache) -> Result<()> {
     let params = &context.params;
     let settings = &mut cache.settings;
     let snapshot = params.text("SnapshotWindow");
     let maintenance = params.text("PreferredMaintenanceWindow");
     if snapshot.is_some() || maintenance.is_some() {
-        (settings.snapshot_window, settings.maintenance_window) = check::windows(
+        (settings.snapshot_window, settings.maintenance_window) = validation::windows(
             snapshot.unwrap_or(&settings.snapshot_window),
             maintenance.unwrap_or(&settings.maintenance_window),
         )?;
     }
     table_of(cache.kind).modify(&context.request(), settings, &mut cache.pending)?;
-    if settings.engine == Engine::Memcached && settings.snapshot_retention_days > 0 {
+    if settings.engine == CacheEngine::Memcached && settings.snapshot_retention_days > 0 {
         return Err(ElastiCacheError::SnapshotNotSupported);
     }
     if log_delivery::change(params, settings)? && !context.params.flag("ApplyImmediately")? {
@@ -40,9 +42,9 @@ pub(crate) fn change_settings(context: &Context<'_>, cache: &mut Cache) -> Resul
 /// Records a requested engine version as a pending change. A version of another family needs a parameter group of that family.
 /// Returns that group if the transaction must guard it against concurrent deletion.
 pub(crate) async fn change_waiting(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     cache: &mut Cache,
-) -> Result<Option<Stored<ParameterGroup>>> {
+) -> Result<Option<StoredRecord<ParameterGroup>>> {
     let engine = requested_engine(context, cache)?;
     let becomes = Some(engine).filter(|engine| *engine != cache.settings.engine);
     change_version(
@@ -67,10 +69,10 @@ pub(crate) async fn change_waiting(
 /// Records another engine version as a pending change. If the installed version already substitutes for the requested one, only the
 /// version reported to users changes.
 pub(crate) async fn change_version(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     cache: &mut Cache,
-    engine: Engine,
-    becomes: Option<Engine>,
+    engine: CacheEngine,
+    becomes: Option<CacheEngine>,
     requested: Option<&str>,
 ) -> Result<()> {
     let settings = &mut cache.settings;
@@ -85,7 +87,7 @@ pub(crate) async fn change_version(
         pending.version_asked = None;
         return Ok(());
     }
-    let present = Engines::read(context).await?;
+    let present = AvailableEngines::read(context).await?;
     let wanted = present.resolve(context, engine, requested)?;
     engines::check_reads(engine, &wanted, settings)?;
     let stands_for = present.reported_version(engine, &wanted, requested);
@@ -110,13 +112,13 @@ pub(crate) async fn change_version(
 
 /// The cache's requested engine. Redis may become Valkey, which is compatible with its data and clients. If the request names
 /// none, a pending engine change is kept.
-pub(crate) fn requested_engine(context: &Context<'_>, cache: &Cache) -> Result<Engine> {
+pub(crate) fn requested_engine(context: &RequestContext<'_>, cache: &Cache) -> Result<CacheEngine> {
     let current = cache.settings.engine;
     let Some(requested) = context.params.text("Engine") else {
         return Ok(cache.pending.engine.unwrap_or(current));
     };
     let requested = engines::engine(requested)?;
-    if requested == current || (current, requested) == (Engine::Redis, Engine::Valkey) {
+    if requested == current || (current, requested) == (CacheEngine::Redis, CacheEngine::Valkey) {
         return Ok(requested);
     }
     refused(format!(
@@ -125,11 +127,11 @@ pub(crate) fn requested_engine(context: &Context<'_>, cache: &Cache) -> Result<E
 }
 
 async fn change_parameter_group(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     cache: &mut Cache,
-    engine: Engine,
+    engine: CacheEngine,
     version: &str,
-) -> Result<Option<Stored<ParameterGroup>>> {
+) -> Result<Option<StoredRecord<ParameterGroup>>> {
     let family = family_of_any_version(engine, version).unwrap_or_default();
     let requested = context.params.text("CacheParameterGroupName");
     let current = &cache.settings.parameter_group;
@@ -155,11 +157,11 @@ async fn change_parameter_group(
 }
 
 /// Records whether pending changes apply immediately, and shows that in the status.
-pub(crate) fn finish(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
+pub(crate) fn finish(context: &RequestContext<'_>, cache: &mut Cache) -> Result<()> {
     let now = context.params.flag("ApplyImmediately")?;
     cache.pending.apply_now = !cache.pending.is_empty() && (cache.pending.apply_now || now);
     if cache.pending.apply_now || !cache.orders.is_empty() {
-        cache.status = Status::Modifying;
+        cache.status = CacheStatus::Modifying;
     }
     Ok(())
 }

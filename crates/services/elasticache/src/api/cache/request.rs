@@ -1,14 +1,17 @@
 //! The request parameters shared by all actions that create a cache.
 
 use quorate_base::ZoneName;
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 
 use crate::api::cache::log_delivery;
-use crate::api::engines::{Engines, check_reads};
-use crate::api::members::table_of;
-use crate::api::parameter_group::{self, FoundGroup};
-use crate::api::{Context, ElastiCacheError, Kind, Result, check, refused, snapshot, subnet_group};
-use crate::model::{CacheKind, Engine, Settings, Snapshot};
+use crate::api::engines::{AvailableEngines, check_reads};
+use crate::api::parameter_group::{self, ResolvedParameterGroup};
+use crate::api::request_params::table_of;
+use crate::api::{
+    ElastiCacheError, ErrorResourceKind, RequestContext, Result, refused, snapshot, subnet_group,
+    validation,
+};
+use crate::model::{CacheEngine, CacheKind, CacheSettings, Snapshot};
 use crate::offerings::{default_group, family_of_any_version, has_data_tiering};
 
 /// AWS's default ports.
@@ -16,13 +19,15 @@ const REDIS_PORT: u16 = 6379;
 const MEMCACHED_PORT: u16 = 11_211;
 
 /// The snapshot that a new cache begins with, if the request names one.
-pub(crate) async fn restore_source(context: &Context<'_>) -> Result<Option<Stored<Snapshot>>> {
+pub(crate) async fn restore_source(
+    context: &RequestContext<'_>,
+) -> Result<Option<StoredRecord<Snapshot>>> {
     let (kind, name) = match ["SnapshotName", "ServerlessCacheSnapshotName"]
         .map(|name| context.params.text(name))
     {
         [None, None] => return Ok(None),
-        [Some(name), None] => (Kind::Snapshot, name),
-        [None, Some(name)] => (Kind::ServerlessSnapshot, name),
+        [Some(name), None] => (ErrorResourceKind::Snapshot, name),
+        [None, Some(name)] => (ErrorResourceKind::ServerlessSnapshot, name),
         [Some(_), Some(_)] => {
             return refused("Give either SnapshotName or ServerlessCacheSnapshotName.");
         }
@@ -33,21 +38,21 @@ pub(crate) async fn restore_source(context: &Context<'_>) -> Result<Option<Store
 }
 
 /// The port that an engine has at AWS.
-pub(crate) fn default_port(engine: Engine) -> u16 {
+pub(crate) fn default_port(engine: CacheEngine) -> u16 {
     match engine {
-        Engine::Redis | Engine::Valkey => REDIS_PORT,
-        Engine::Memcached => MEMCACHED_PORT,
+        CacheEngine::Redis | CacheEngine::Valkey => REDIS_PORT,
+        CacheEngine::Memcached => MEMCACHED_PORT,
     }
 }
 
 /// Reads and validates the settings for a new cache, as for a single node. Parameters that the request omits come from `base`, if
 /// given.
 pub(crate) async fn new_settings(
-    context: &Context<'_>,
-    (kind, engine): (CacheKind, Engine),
-    base: Option<&Settings>,
+    context: &RequestContext<'_>,
+    (kind, engine): (CacheKind, CacheEngine),
+    base: Option<&CacheSettings>,
     cluster_mode: bool,
-) -> Result<Settings> {
+) -> Result<CacheSettings> {
     let params = &context.params;
     let node_type = params
         .text("CacheNodeType")
@@ -58,7 +63,7 @@ pub(crate) async fn new_settings(
                 "The parameter CacheNodeType must be provided and must not be blank.",
             ))
         })?;
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let requested = match (
         params.text("EngineVersion"),
         params.text("CacheParameterGroupName"),
@@ -81,22 +86,22 @@ pub(crate) async fn new_settings(
         context
             .region
             .window_hour
-            .windows(daily, weekly, check::WINDOW_MINUTES_MIN);
-    let (snapshot_window, maintenance_window) = check::windows(&daily, &weekly)?;
+            .windows(daily, weekly, validation::WINDOW_MINUTES_MIN);
+    let (snapshot_window, maintenance_window) = validation::windows(&daily, &weekly)?;
     let port = default_port(engine);
-    let mut settings = Settings {
+    let mut settings = CacheSettings {
         engine,
         version_asked,
         engine_version,
         node_type: node_type.to_owned(),
         cluster_mode,
         shards: 1,
-        port_asked: check::port(params)?.unwrap_or(port),
+        port_asked: validation::port(params)?.unwrap_or(port),
         parameter_group: parameter_group.name,
         subnet_group,
         snapshot_window,
         maintenance_window,
-        ..Settings::default()
+        ..CacheSettings::default()
     };
     table_of(kind).derive(&context.request(), &mut settings)?;
     log_delivery::change(params, &mut settings)?;
@@ -105,7 +110,7 @@ pub(crate) async fn new_settings(
 }
 
 /// Checks that data tiering is requested with exactly the node types that have it, as AWS requires.
-fn check_data_tiering(context: &Context<'_>, settings: &Settings) -> Result<()> {
+fn check_data_tiering(context: &RequestContext<'_>, settings: &CacheSettings) -> Result<()> {
     let has = has_data_tiering(&settings.node_type);
     // A request without `CacheNodeType` restores a snapshot with that snapshot's node type. It need not set `DataTieringEnabled`
     // explicitly.
@@ -122,11 +127,11 @@ fn check_data_tiering(context: &Context<'_>, settings: &Settings) -> Result<()> 
 
 /// The parameter group that the request names, or the default one, for an engine's version.
 async fn group_for(
-    context: &Context<'_>,
-    engine: Engine,
+    context: &RequestContext<'_>,
+    engine: CacheEngine,
     version: &str,
     cluster_mode: bool,
-) -> Result<FoundGroup> {
+) -> Result<ResolvedParameterGroup> {
     let family = family_of_any_version(engine, version).ok_or_else(|| {
         ElastiCacheError::InvalidCombination(format!(
             "{engine} {version} is too old to be offered: no parameter group family is known for it."
@@ -142,9 +147,9 @@ async fn group_for(
 
 /// Refuses a parameter group of another family.
 pub(super) fn require_family(
-    group: &FoundGroup,
+    group: &ResolvedParameterGroup,
     family: &str,
-    engine: Engine,
+    engine: CacheEngine,
     version: &str,
 ) -> Result<()> {
     if group.family == family {
@@ -157,8 +162,12 @@ pub(super) fn require_family(
 }
 
 /// The zones of a list in the request; none where it is not given.
-pub(crate) fn zones_of(context: &Context<'_>, name: &str, item: &str) -> Result<Vec<ZoneName>> {
+pub(crate) fn zones_of(
+    context: &RequestContext<'_>,
+    name: &str,
+    item: &str,
+) -> Result<Vec<ZoneName>> {
     let given = context.params.list(name, item);
-    let zones = given.iter().map(|zone| check::zone(context, zone));
+    let zones = given.iter().map(|zone| validation::zone(context, zone));
     zones.collect()
 }

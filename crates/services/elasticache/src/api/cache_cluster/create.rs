@@ -3,21 +3,24 @@
 use quorate_base::ZoneName;
 
 use crate::api::cache::{
-    Caches, ClusterRef, Plan, ShardPlan, new_settings, restore_source, write_new, zones_of,
+    CacheClusterRef, CacheInventory, NewCachePlan, NewShardPlan, new_settings, restore_source,
+    write_new, zones_of,
 };
-use crate::api::cache_cluster::shape;
-use crate::api::engines::{self, Engines};
+use crate::api::cache_cluster::xml;
+use crate::api::engines::{self, AvailableEngines};
 use crate::api::replication_group::add_replica;
-use crate::api::{Context, ElastiCacheError, Reply, Result, check, invalid, refused, tags};
-use crate::model::{CacheKind, Engine};
+use crate::api::{
+    ElastiCacheError, Reply, RequestContext, Result, invalid, refused, tags, validation,
+};
+use crate::model::{CacheEngine, CacheKind};
 
 /// The most nodes in a Memcached cluster.
 pub(super) const NODES_MAX: i64 = 40;
 
 /// `CreateCacheCluster`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let id = check::cache_id("CacheClusterId", params.required("CacheClusterId")?)?;
+    let id = validation::cache_id("CacheClusterId", params.required("CacheClusterId")?)?;
     if let Some(group) = params.text("ReplicationGroupId") {
         return create_replica(context, &id, group).await;
     }
@@ -34,30 +37,30 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     let nodes = nodes(context, engine)?;
     let zones = zones(context, nodes)?;
     let has_tls = transit_encryption(context, engine)?;
-    if source.is_some() && engine == Engine::Memcached {
+    if source.is_some() && engine == CacheEngine::Memcached {
         return Err(ElastiCacheError::SnapshotNotSupported);
     }
     let kind = match engine {
-        Engine::Memcached => CacheKind::Memcached,
-        Engine::Redis | Engine::Valkey => CacheKind::LoneNode,
+        CacheEngine::Memcached => CacheKind::Memcached,
+        CacheEngine::Redis | CacheEngine::Valkey => CacheKind::LoneNode,
     };
     let mut settings = new_settings(context, (kind, engine), base, false).await?;
-    if engine == Engine::Memcached && settings.snapshot_retention_days > 0 {
+    if engine == CacheEngine::Memcached && settings.snapshot_retention_days > 0 {
         return Err(ElastiCacheError::SnapshotNotSupported);
     }
     settings.replicas = nodes - 1;
     settings.zones.clone_from(&zones);
     let version = &settings.engine_version;
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     engines.check_zones(context, engine, version, &zones)?;
     if has_tls {
         engines.check_fronts()?;
         settings.transit_encryption = true;
     }
-    let plan = Plan {
+    let plan = NewCachePlan {
         kind,
         settings,
-        shards: vec![ShardPlan {
+        shards: vec![NewShardPlan {
             slots: Vec::new(),
             zones: (0..usize::from(nodes))
                 .map(|at| zones.get(at).cloned())
@@ -67,14 +70,14 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         tags,
     };
     let stored = write_new(context, &id, plan).await?;
-    let cluster = ClusterRef {
+    let cluster = CacheClusterRef {
         stored: &stored,
         member: None,
     };
-    Ok(vec![shape::to_element(context, &id, cluster, false)])
+    Ok(vec![xml::to_element(context, &id, cluster, false)])
 }
 
-async fn create_replica(context: &Context<'_>, id: &str, group: &str) -> Reply {
+async fn create_replica(context: &RequestContext<'_>, id: &str, group: &str) -> Reply {
     let params = &context.params;
     if params
         .integer("NumCacheNodes")?
@@ -83,16 +86,18 @@ async fn create_replica(context: &Context<'_>, id: &str, group: &str) -> Reply {
         return refused("A cache cluster in a replication group has one node.");
     }
     let zone = params.text("PreferredAvailabilityZone");
-    let zone = zone.map(|zone| check::zone(context, zone)).transpose()?;
+    let zone = zone
+        .map(|zone| validation::zone(context, zone))
+        .transpose()?;
     add_replica(context, group, id, zone).await?;
-    let caches = Caches::read(context).await?;
+    let caches = CacheInventory::read(context).await?;
     let cluster = caches.cluster(id)?;
-    Ok(vec![shape::to_element(context, id, cluster, false)])
+    Ok(vec![xml::to_element(context, id, cluster, false)])
 }
 
-fn nodes(context: &Context<'_>, engine: Engine) -> Result<u16> {
+fn nodes(context: &RequestContext<'_>, engine: CacheEngine) -> Result<u16> {
     let requested = context.params.integer("NumCacheNodes")?.unwrap_or(1);
-    if engine != Engine::Memcached && requested != 1 {
+    if engine != CacheEngine::Memcached && requested != 1 {
         return invalid(format!(
             "NumCacheNodes should be 1 if engine is {engine}: create a replication group for replicas."
         ));
@@ -102,12 +107,12 @@ fn nodes(context: &Context<'_>, engine: Engine) -> Result<u16> {
             "A Memcached cluster has at most {NODES_MAX} nodes."
         )));
     }
-    let nodes = check::number(&context.params, "NumCacheNodes", 1..=NODES_MAX)?;
+    let nodes = validation::number(&context.params, "NumCacheNodes", 1..=NODES_MAX)?;
     Ok(nodes.unwrap_or(1))
 }
 
 /// Reads the Availability Zones requested for a new cluster's cache nodes: one zone for all, a zone for each node, or none.
-fn zones(context: &Context<'_>, nodes: u16) -> Result<Vec<ZoneName>> {
+fn zones(context: &RequestContext<'_>, nodes: u16) -> Result<Vec<ZoneName>> {
     let params = &context.params;
     let each = zones_of(
         context,
@@ -115,7 +120,9 @@ fn zones(context: &Context<'_>, nodes: u16) -> Result<Vec<ZoneName>> {
         "PreferredAvailabilityZone",
     )?;
     let one = params.text("PreferredAvailabilityZone");
-    let one = one.map(|zone| check::zone(context, zone)).transpose()?;
+    let one = one
+        .map(|zone| validation::zone(context, zone))
+        .transpose()?;
     if one.is_some() && !each.is_empty() {
         return refused("Give either PreferredAvailabilityZone or PreferredAvailabilityZones.");
     }
@@ -136,9 +143,9 @@ fn zones(context: &Context<'_>, nodes: u16) -> Result<Vec<ZoneName>> {
     })
 }
 
-fn transit_encryption(context: &Context<'_>, engine: Engine) -> Result<bool> {
+fn transit_encryption(context: &RequestContext<'_>, engine: CacheEngine) -> Result<bool> {
     let has_tls = context.params.flag("TransitEncryptionEnabled")?;
-    if context.params.text("AuthToken").is_some() || (has_tls && engine != Engine::Memcached) {
+    if context.params.text("AuthToken").is_some() || (has_tls && engine != CacheEngine::Memcached) {
         return refused(
             "A Redis or Valkey cache cluster outside a replication group supports neither encryption in transit nor an AUTH \
              token: use CreateReplicationGroup. Memcached has no AUTH token.",

@@ -6,21 +6,25 @@ use quorate_control::{Txn, retry};
 use quorate_wire::page::PageRequest;
 use quorate_wire::query::QueryError;
 
-use crate::api::cache::{Caches, ClusterRef};
-use crate::api::cache_cluster::shape;
+use crate::api::cache::{CacheClusterRef, CacheInventory};
+use crate::api::cache_cluster::xml;
 use crate::api::replication_group::{commit, deleted, remove_replica};
-use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, invalid, refused};
-use crate::model::{Cache, CacheKind, MemberNumber, MemberState, Order, ShardNumber, Status};
+use crate::api::{
+    ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, invalid, refused,
+};
+use crate::model::{
+    Cache, CacheKind, CacheOperation, CacheStatus, MemberNumber, MemberState, ShardNumber,
+};
 
 /// `DescribeCacheClusters`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
     let with_nodes = context.params.flag("ShowCacheNodeInfo")?;
     let alone = context
         .params
         .flag("ShowCacheClustersNotInReplicationGroups")?;
-    let caches = Caches::read(context).await?;
-    let mut clusters: Vec<(String, ClusterRef<'_>)> = caches.clusters().collect();
+    let caches = CacheInventory::read(context).await?;
+    let mut clusters: Vec<(String, CacheClusterRef<'_>)> = caches.clusters().collect();
     if alone {
         clusters.retain(|(_, cluster)| cluster.member.is_none());
     }
@@ -28,30 +32,33 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         clusters.retain(|(id, _)| id.eq_ignore_ascii_case(name));
         if clusters.is_empty() {
             let name = name.to_owned();
-            return Err(ElastiCacheError::NotFound(Kind::CacheCluster, name));
+            return Err(ElastiCacheError::NotFound(
+                ErrorResourceKind::CacheCluster,
+                name,
+            ));
         }
     }
     let page = page.cut(clusters, |(id, _)| id.clone());
     Ok(page.into_result("CacheClusters", |(id, cluster)| {
-        shape::to_element(context, &id, cluster, with_nodes)
+        xml::to_element(context, &id, cluster, with_nodes)
     }))
 }
 
 /// `RebootCacheCluster`.
-pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
+pub(crate) async fn reboot(context: &RequestContext<'_>) -> Reply {
     let given = context.params.texts("CacheNodeIdsToReboot", "CacheNodeId");
     let nodes = given
         .filter(|nodes| !nodes.is_empty())
         .ok_or_else(|| QueryError::Missing(String::from("CacheNodeIdsToReboot")))?;
     let name = context.params.required("CacheClusterId")?;
     retry(|| async {
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         let cluster = caches.cluster(name)?;
         require_available(name, cluster)?;
         let mut cache = cluster.stored.record.clone();
         if cache.settings.cluster_mode {
             return Err(ElastiCacheError::InvalidState(
-                Kind::CacheCluster,
+                ErrorResourceKind::CacheCluster,
                 String::from(
                     "Nodes of a group with cluster mode cannot be rebooted: use TestFailover.",
                 ),
@@ -61,16 +68,20 @@ pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
             // Switch over before rebooting a primary. Otherwise Sentinels may fail over from it just as it comes back and accepts
             // writes.
             cache.orders.extend(hand_over(&cache, shard, &members));
-            cache.orders.push(Order::Reboot(shard, members));
+            cache.orders.push(CacheOperation::Reboot(shard, members));
         }
-        cache.status = Status::Rebooting;
+        cache.status = CacheStatus::Rebooting;
         write(context, Txn::new(), name, cluster, cache).await
     })
     .await
 }
 
 /// The switchover to queue before a reboot, if the primary is among the rebooted members and can fail over.
-fn hand_over(cache: &Cache, number: ShardNumber, restarting: &[MemberNumber]) -> Option<Order> {
+fn hand_over(
+    cache: &Cache,
+    number: ShardNumber,
+    restarting: &[MemberNumber],
+) -> Option<CacheOperation> {
     let shard = cache.topology.shards.get(&number)?;
     let primary = shard.primary.filter(|p| restarting.contains(p));
     let can = cache.settings.automatic_failover && primary.is_some();
@@ -79,17 +90,17 @@ fn hand_over(cache: &Cache, number: ShardNumber, restarting: &[MemberNumber]) ->
         member.state == MemberState::Running && !restarting.contains(number)
     });
     let (next, _) = next.filter(|_| can)?;
-    Some(Order::MakePrimary(number, next))
+    Some(CacheOperation::MakePrimary(number, next))
 }
 
 /// `DeleteCacheCluster`.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required("CacheClusterId")?;
     retry(|| async {
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         let cluster = caches.cluster(name)?;
         let (txn, cache) = match cluster.member {
-            None => deleted(context, Kind::CacheCluster, cluster.stored).await?,
+            None => deleted(context, ErrorResourceKind::CacheCluster, cluster.stored).await?,
             Some(_) if context.params.text("FinalSnapshotIdentifier").is_some() => {
                 return refused("A final snapshot cannot be taken when a replica is deleted: take one with CreateSnapshot.");
             }
@@ -102,23 +113,23 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 }
 
 /// Fails unless the cache cluster is available, with no operation in progress.
-pub(super) fn require_available(name: &str, cluster: ClusterRef<'_>) -> Result<()> {
-    if cluster.stored.record.status == Status::Available {
+pub(super) fn require_available(name: &str, cluster: CacheClusterRef<'_>) -> Result<()> {
+    if cluster.stored.record.status == CacheStatus::Available {
         return Ok(());
     }
     Err(ElastiCacheError::InvalidState(
-        Kind::CacheCluster,
+        ErrorResourceKind::CacheCluster,
         format!("Cache cluster {name} is not in available state."),
     ))
 }
 
 /// Resolves cache node ids to members.
 pub(super) fn nodes_named(
-    cluster: ClusterRef<'_>,
+    cluster: CacheClusterRef<'_>,
     names: &[&str],
 ) -> Result<BTreeMap<ShardNumber, Vec<MemberNumber>>> {
     let memcached = cluster.stored.record.kind == CacheKind::Memcached;
-    let members = shape::members_of(cluster);
+    let members = xml::members_of(cluster);
     let mut found: BTreeMap<ShardNumber, Vec<MemberNumber>> = BTreeMap::new();
     for name in names {
         let named = |number: MemberNumber| match memcached {
@@ -138,14 +149,14 @@ pub(super) fn nodes_named(
 
 /// Commits the changed record of the cache cluster with this name, and describes the cluster.
 pub(super) async fn write(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     txn: Txn,
     name: &str,
-    cluster: ClusterRef<'_>,
+    cluster: CacheClusterRef<'_>,
     cache: Cache,
 ) -> Reply {
     let stored = &commit(context, txn, cluster.stored, cache).await?;
     let id = name.to_ascii_lowercase();
-    let cluster = ClusterRef { stored, ..cluster };
-    Ok(vec![shape::to_element(context, &id, cluster, false)])
+    let cluster = CacheClusterRef { stored, ..cluster };
+    Ok(vec![xml::to_element(context, &id, cluster, false)])
 }

@@ -3,7 +3,7 @@
 mod create;
 mod lifecycle;
 mod modify;
-mod shape;
+mod xml;
 
 pub(crate) use create::create;
 pub(crate) use lifecycle::{delete, describe, reboot};

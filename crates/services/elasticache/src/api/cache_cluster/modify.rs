@@ -3,26 +3,28 @@
 use std::collections::BTreeMap;
 
 use quorate_base::{UnixMillis, ZoneName};
-use quorate_control::{Endpoint, EndpointProtocol, Stored, Txn, retry};
+use quorate_control::{Endpoint, EndpointProtocol, StoredRecord, Txn, retry};
 
 use crate::api::cache::{
-    Caches, ClusterRef, change_settings, change_waiting, finish, reserve, zones_of,
+    CacheClusterRef, CacheInventory, change_settings, change_waiting, finish, reserve, zones_of,
 };
 use crate::api::cache_cluster::create::NODES_MAX;
 use crate::api::cache_cluster::lifecycle::{nodes_named, require_available, write};
-use crate::api::cache_cluster::shape;
-use crate::api::{Context, Reply, Result, check, refused};
+use crate::api::cache_cluster::xml;
+use crate::api::{Reply, RequestContext, Result, refused, validation};
 use crate::decide::endpoints::member_endpoint_id;
-use crate::model::{Cache, CacheKind, Member, MemberNumber, Order, PendingNodes, ShardNumber};
+use crate::model::{
+    Cache, CacheKind, CacheOperation, MemberNumber, PendingNodeChange, ShardMember, ShardNumber,
+};
 
 /// The number of the only shard in a Memcached cluster's record.
 const SHARD: ShardNumber = ShardNumber(1);
 
 /// `ModifyCacheCluster`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required("CacheClusterId")?;
     retry(|| async {
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         let cluster = caches.cluster(name)?;
         if cluster.member.is_some() {
             return refused(format!(
@@ -44,20 +46,20 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 /// Applies `NumCacheNodes`: adds or removes nodes now, or in the maintenance window with their ports reserved now. Requesting the
 /// current count cancels a pending change.
 fn change_nodes(
-    context: &Context<'_>,
-    cluster: ClusterRef<'_>,
+    context: &RequestContext<'_>,
+    cluster: CacheClusterRef<'_>,
     cache: &mut Cache,
     mut txn: Txn,
 ) -> Result<Txn> {
     let params = &context.params;
     let remove = context.params.list("CacheNodeIdsToRemove", "CacheNodeId");
-    let Some(wanted) = check::number(params, "NumCacheNodes", 1..=NODES_MAX)? else {
+    let Some(wanted) = validation::number(params, "NumCacheNodes", 1..=NODES_MAX)? else {
         if !remove.is_empty() {
             return refused("CacheNodeIdsToRemove needs NumCacheNodes.");
         }
         return Ok(txn);
     };
-    let has = shape::members_of(cluster).len();
+    let has = xml::members_of(cluster).len();
     let wanted = usize::from(wanted);
     if cache.kind != CacheKind::Memcached {
         if wanted != 1 {
@@ -83,7 +85,7 @@ fn change_nodes(
         .remove(&SHARD)
         .unwrap_or_default();
     let zones = zones_of(context, "NewAvailabilityZones", "PreferredAvailabilityZone")?;
-    let (add, txn) = coming(
+    let (add, txn) = added_nodes(
         context,
         cluster.stored,
         cache,
@@ -95,13 +97,13 @@ fn change_nodes(
         return Ok(txn);
     }
     if !context.params.flag("ApplyImmediately")? {
-        cache.pending.nodes = Some(PendingNodes { add, remove: going });
+        cache.pending.nodes = Some(PendingNodeChange { add, remove: going });
         return Ok(txn);
     }
     cache.settings.replicas = u16::try_from(wanted - 1).unwrap_or(0);
-    cache.status = crate::model::Status::Modifying;
+    cache.status = crate::model::CacheStatus::Modifying;
     if !going.is_empty() {
-        cache.orders.push(Order::Remove(SHARD, going));
+        cache.orders.push(CacheOperation::Remove(SHARD, going));
     }
     let shard = cache.topology.shards.entry(SHARD).or_default();
     shard.members.extend(add);
@@ -110,14 +112,14 @@ fn change_nodes(
 
 /// Creates the records of the nodes that are added to a Memcached cluster, each with an address. Their endpoints are added to
 /// `txn`.
-fn coming(
-    context: &Context<'_>,
-    stored: &Stored<Cache>,
+fn added_nodes(
+    context: &RequestContext<'_>,
+    stored: &StoredRecord<Cache>,
     cache: &mut Cache,
     count: usize,
     zones: &[ZoneName],
     mut txn: Txn,
-) -> Result<(BTreeMap<MemberNumber, Member>, Txn)> {
+) -> Result<(BTreeMap<MemberNumber, ShardMember>, Txn)> {
     if !zones.is_empty() && zones.len() != count {
         return refused(format!(
             "NewAvailabilityZones must have one zone for each of the {count} new node(s)."
@@ -131,7 +133,7 @@ fn coming(
         let number = MemberNumber(shard.last_member);
         let endpoint = Endpoint::without_targets(at, EndpointProtocol::Memcached);
         txn = txn.insert(&member_endpoint_id(&stored.id, SHARD, number), &endpoint);
-        let member = Member::requested(at, zones.get(nth).cloned(), UnixMillis::now());
+        let member = ShardMember::requested(at, zones.get(nth).cloned(), UnixMillis::now());
         add.insert(number, member);
     }
     Ok((add, txn))

@@ -2,15 +2,19 @@
 
 use quorate_base::UnixMillis;
 
-use crate::api::engines::Engines;
-use crate::api::{Context, Result, check, invalid, refused, user};
-use crate::model::{Auth, Engine, Settings, TokenHash};
+use crate::api::engines::AvailableEngines;
+use crate::api::{RequestContext, Result, invalid, refused, user, validation};
+use crate::model::{CacheEngine, CacheSettings, ClientAuth, TokenHash};
 
 /// The maximum number of AUTH tokens that a cache accepts at once, during a rotation.
 const TOKENS_MAX: usize = 2;
 
 /// Parses the client authentication that a request for a new replication group asks for: none, an AUTH token, or user groups.
-pub(super) async fn of_new(context: &Context<'_>, engine: Engine, encrypted: bool) -> Result<Auth> {
+pub(super) async fn of_new(
+    context: &RequestContext<'_>,
+    engine: CacheEngine,
+    encrypted: bool,
+) -> Result<ClientAuth> {
     let token = context.params.text("AuthToken");
     let groups = context.params.list("UserGroupIds", "member");
     if token.is_some() && !groups.is_empty() {
@@ -22,20 +26,25 @@ pub(super) async fn of_new(context: &Context<'_>, engine: Engine, encrypted: boo
         );
     }
     if let Some(token) = token {
-        return Ok(Auth::Token {
-            accepted: vec![check::secret("AuthToken", token)?],
+        return Ok(ClientAuth::Token {
+            accepted: vec![validation::secret("AuthToken", token)?],
             changed_at: UnixMillis::now(),
             is_optional: false,
         });
     }
     if groups.is_empty() {
-        return Ok(Auth::None);
+        return Ok(ClientAuth::None);
     }
-    Ok(Auth::Users(check_groups(context, engine, groups).await?))
+    Ok(ClientAuth::Users(
+        check_groups(context, engine, groups).await?,
+    ))
 }
 
 /// Applies a modify request's changes to authentication.
-pub(super) async fn change(context: &Context<'_>, settings: &mut Settings) -> Result<()> {
+pub(super) async fn change(
+    context: &RequestContext<'_>,
+    settings: &mut CacheSettings,
+) -> Result<()> {
     let params = &context.params;
     let strategy = params.text("AuthTokenUpdateStrategy");
     let token = params.text("AuthToken");
@@ -54,10 +63,10 @@ pub(super) async fn change(context: &Context<'_>, settings: &mut Settings) -> Re
             return refused("AuthToken and UserGroupIdsToAdd cannot both be specified.");
         }
         (Some("SET" | "ROTATE") | None, Some(token)) => {
-            let token = check::secret("AuthToken", token)?;
+            let token = validation::secret("AuthToken", token)?;
             let rotate = strategy != Some("SET");
-            if rotate && settings.auth == Auth::None {
-                Engines::read(context).await?.check_fronts()?;
+            if rotate && settings.auth == ClientAuth::None {
+                AvailableEngines::read(context).await?.check_fronts()?;
             }
             set_token(settings, token, rotate)?;
         }
@@ -73,7 +82,7 @@ pub(super) async fn change(context: &Context<'_>, settings: &mut Settings) -> Re
     add_groups(context, settings, add).await
 }
 
-fn set_token(settings: &mut Settings, token: TokenHash, rotate: bool) -> Result<()> {
+fn set_token(settings: &mut CacheSettings, token: TokenHash, rotate: bool) -> Result<()> {
     if !settings.transit_encryption {
         return refused(
             "The AUTH token is only supported when encryption-in-transit is enabled for the group.",
@@ -81,44 +90,46 @@ fn set_token(settings: &mut Settings, token: TokenHash, rotate: bool) -> Result<
     }
     let mut accepted = vec![token];
     match &settings.auth {
-        Auth::Token { accepted: old, .. } if rotate => {
+        ClientAuth::Token { accepted: old, .. } if rotate => {
             let others = old.iter().filter(|old| **old != accepted[0]);
             let others: Vec<TokenHash> = others.cloned().collect();
             accepted.extend(others);
             accepted.truncate(TOKENS_MAX);
         }
-        Auth::Users(_) => {
+        ClientAuth::Users(_) => {
             return refused("The group has user groups: remove them with RemoveUserGroups first.");
         }
-        Auth::Token { .. } | Auth::None => {}
+        ClientAuth::Token { .. } | ClientAuth::None => {}
     }
-    settings.auth = Auth::Token {
+    settings.auth = ClientAuth::Token {
         accepted,
         changed_at: UnixMillis::now(),
         // When rotation adds the first token, logins without a token stay valid until the next change.
-        is_optional: rotate && settings.auth == Auth::None,
+        is_optional: rotate && settings.auth == ClientAuth::None,
     };
     Ok(())
 }
 
-fn delete_token(settings: &mut Settings) -> Result<()> {
+fn delete_token(settings: &mut CacheSettings) -> Result<()> {
     match settings.auth {
-        Auth::Token { .. } => {
-            settings.auth = Auth::None;
+        ClientAuth::Token { .. } => {
+            settings.auth = ClientAuth::None;
             Ok(())
         }
-        Auth::None | Auth::Users(_) => refused("The group has no AUTH token to delete."),
+        ClientAuth::None | ClientAuth::Users(_) => {
+            refused("The group has no AUTH token to delete.")
+        }
     }
 }
 
 /// Detaches the requested user groups. An AUTH token is unaffected; a cache that loses its last user group needs no
 /// authentication.
-fn remove_groups(context: &Context<'_>, settings: &mut Settings) -> Result<()> {
+fn remove_groups(context: &RequestContext<'_>, settings: &mut CacheSettings) -> Result<()> {
     let remove = context.params.list("UserGroupIdsToRemove", "member");
     let remove_all = context.params.flag("RemoveUserGroups")?;
     let mut groups = match &settings.auth {
-        Auth::Users(groups) => groups.clone(),
-        Auth::None | Auth::Token { .. } => Vec::new(),
+        ClientAuth::Users(groups) => groups.clone(),
+        ClientAuth::None | ClientAuth::Token { .. } => Vec::new(),
     };
     for name in &remove {
         let before = groups.len();
@@ -129,13 +140,17 @@ fn remove_groups(context: &Context<'_>, settings: &mut Settings) -> Result<()> {
             ));
         }
     }
-    if matches!(settings.auth, Auth::Users(_)) && (remove_all || groups.is_empty()) {
-        settings.auth = Auth::None;
+    if matches!(settings.auth, ClientAuth::Users(_)) && (remove_all || groups.is_empty()) {
+        settings.auth = ClientAuth::None;
     }
     Ok(())
 }
 
-async fn add_groups(context: &Context<'_>, settings: &mut Settings, add: Vec<&str>) -> Result<()> {
+async fn add_groups(
+    context: &RequestContext<'_>,
+    settings: &mut CacheSettings,
+    add: Vec<&str>,
+) -> Result<()> {
     if add.is_empty() {
         return Ok(());
     }
@@ -143,24 +158,24 @@ async fn add_groups(context: &Context<'_>, settings: &mut Settings, add: Vec<&st
         return refused("User groups need TransitEncryptionEnabled.");
     }
     let mut groups = add;
-    if let Auth::Users(own) = &settings.auth {
+    if let ClientAuth::Users(own) = &settings.auth {
         groups.extend(own.iter().map(String::as_str));
     }
-    settings.auth = Auth::Users(check_groups(context, settings.engine, groups).await?);
+    settings.auth = ClientAuth::Users(check_groups(context, settings.engine, groups).await?);
     Ok(())
 }
 
 /// Checks that there is only one user group, and that it suits the cache's engine.
 pub(crate) async fn check_groups(
-    context: &Context<'_>,
-    engine: Engine,
+    context: &RequestContext<'_>,
+    engine: CacheEngine,
     groups: Vec<&str>,
 ) -> Result<Vec<String>> {
     let [name] = groups.as_slice() else {
         return refused("A replication group has at most one user group.");
     };
     let group = user::find_group(context, name).await?;
-    let fits = group.record.engine == engine || engine == Engine::Valkey;
+    let fits = group.record.engine == engine || engine == CacheEngine::Valkey;
     if !fits {
         return refused(format!(
             "User group {} has engine {}, but the cache has engine {engine}.",

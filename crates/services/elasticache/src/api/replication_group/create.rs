@@ -1,13 +1,17 @@
 //! `CreateReplicationGroup`.
 
 use quorate_base::ZoneName;
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 
-use crate::api::cache::{Plan, ShardPlan, new_settings, restore_source, write_new, zones_of};
-use crate::api::engines::{self, Engines};
-use crate::api::replication_group::{auth, protection, shape};
-use crate::api::{Context, Reply, Result, check, invalid, parameter_group, refused, tags};
-use crate::model::{CacheKind, Engine, Settings, SlotRange, Snapshot};
+use crate::api::cache::{
+    NewCachePlan, NewShardPlan, new_settings, restore_source, write_new, zones_of,
+};
+use crate::api::engines::{self, AvailableEngines};
+use crate::api::replication_group::{auth, tls_and_durability, xml};
+use crate::api::{
+    Reply, RequestContext, Result, invalid, parameter_group, refused, tags, validation,
+};
+use crate::model::{CacheEngine, CacheKind, CacheSettings, SlotRange, Snapshot};
 use crate::offerings::{find_node_type, version_key};
 
 /// The most members of a shard, including the primary.
@@ -21,19 +25,19 @@ const SLOTS: u32 = 16_384;
 const CLUSTER_VERSION_MIN: &str = "7.0";
 
 /// `CreateReplicationGroup`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let parameter = "ReplicationGroupId";
-    let id = check::cache_id(parameter, params.required(parameter)?)?;
+    let id = validation::cache_id(parameter, params.required(parameter)?)?;
     params.required("ReplicationGroupDescription")?;
     let source = restore_source(context).await?;
     let tags = tags::of_restored(params, source.as_ref())?;
     let base = source.as_ref().map(|snapshot| &snapshot.record.settings);
     let engine = match params.text("Engine") {
         Some(name) => engines::engine(name)?,
-        None => base.map_or(Engine::Redis, |base| base.engine),
+        None => base.map_or(CacheEngine::Redis, |base| base.engine),
     };
-    if engine == Engine::Memcached {
+    if engine == CacheEngine::Memcached {
         return invalid(
             "The engine of a replication group must be redis or valkey: use CreateCacheCluster for memcached.",
         );
@@ -42,7 +46,7 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         Some(name) => parameter_group::find(context, name).await?.cluster_mode() == Some(true),
         None => false,
     };
-    let layout = Layout::read(context, source.as_ref(), by_group)?;
+    let layout = ReplicationGroupLayout::read(context, source.as_ref(), by_group)?;
     let mut settings = new_settings(
         context,
         (CacheKind::ReplicationGroup, engine),
@@ -56,11 +60,11 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     if let Some(source) = &source {
         check_space(&settings, &source.record)?;
     }
-    protection::of_new(context, &mut settings).await?;
+    tls_and_durability::of_new(context, &mut settings).await?;
     settings.auth = auth::of_new(context, engine, settings.transit_encryption).await?;
     settings.zones.clone_from(&layout.zones);
     failover(context, &layout, &mut settings).await?;
-    let plan = Plan {
+    let plan = NewCachePlan {
         kind: CacheKind::ReplicationGroup,
         shards: layout.plan(),
         settings,
@@ -68,13 +72,14 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         tags,
     };
     let stored = write_new(context, &id, plan).await?;
-    Ok(vec![shape::to_element(context, &stored)])
+    Ok(vec![xml::to_element(context, &stored)])
 }
 
 /// Checks that the node type can hold each of the snapshot's shards. One node loads a whole shard before resharding spreads its
 /// keys. A smaller node would evict keys that the replication group has capacity for.
-fn check_space(settings: &Settings, snapshot: &Snapshot) -> Result<()> {
-    let memory = |of: &Settings| find_node_type(&of.node_type).map(|node| node.maxmemory_bytes);
+fn check_space(settings: &CacheSettings, snapshot: &Snapshot) -> Result<()> {
+    let memory =
+        |of: &CacheSettings| find_node_type(&of.node_type).map(|node| node.maxmemory_bytes);
     let spreads = usize::from(settings.shards) > snapshot.shards.len();
     if spreads && memory(settings) < memory(&snapshot.settings) {
         return refused(format!(
@@ -86,7 +91,11 @@ fn check_space(settings: &Settings, snapshot: &Snapshot) -> Result<()> {
 }
 
 /// Reads and checks automatic failover and Multi-AZ.
-async fn failover(context: &Context<'_>, layout: &Layout, settings: &mut Settings) -> Result<()> {
+async fn failover(
+    context: &RequestContext<'_>,
+    layout: &ReplicationGroupLayout,
+    settings: &mut CacheSettings,
+) -> Result<()> {
     let params = &context.params;
     let requested = params.boolean("AutomaticFailoverEnabled")?;
     if layout.cluster_mode && requested == Some(false) {
@@ -96,7 +105,7 @@ async fn failover(context: &Context<'_>, layout: &Layout, settings: &mut Setting
     }
     settings.automatic_failover = requested.unwrap_or(layout.cluster_mode);
     settings.multi_az = context.params.flag("MultiAZEnabled")?;
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     check_failover(settings)?;
     if settings.automatic_failover && !layout.cluster_mode {
         engines.check_sentinels(context)?;
@@ -107,9 +116,9 @@ async fn failover(context: &Context<'_>, layout: &Layout, settings: &mut Setting
 }
 
 /// Checks that automatic failover and Multi-AZ have the replicas and the zones that they need.
-pub(super) fn check_failover(settings: &Settings) -> Result<()> {
+pub(super) fn check_failover(settings: &CacheSettings) -> Result<()> {
     if settings.durable().is_some() {
-        protection::check_durable(settings)?;
+        tls_and_durability::check_durable(settings)?;
     }
     if settings.automatic_failover && settings.replicas == 0 && !settings.cluster_mode {
         return refused(
@@ -131,7 +140,7 @@ pub(super) fn check_failover(settings: &Settings) -> Result<()> {
 }
 
 /// A new replication group's numbers of shards and members, and their zones.
-struct Layout {
+struct ReplicationGroupLayout {
     cluster_mode: bool,
     shards: u16,
     replicas: u16,
@@ -142,16 +151,16 @@ struct Layout {
     slots: Option<Vec<Vec<SlotRange>>>,
 }
 
-impl Layout {
+impl ReplicationGroupLayout {
     fn read(
-        context: &Context<'_>,
-        source: Option<&Stored<Snapshot>>,
+        context: &RequestContext<'_>,
+        source: Option<&StoredRecord<Snapshot>>,
         by_group: bool,
-    ) -> Result<Layout> {
+    ) -> Result<ReplicationGroupLayout> {
         let params = &context.params;
-        let shards = check::number(params, "NumNodeGroups", 1..=i64::from(SHARDS_MAX))?;
-        let replicas = check::number(params, "ReplicasPerNodeGroup", 0..=REPLICAS_MAX)?;
-        let members = check::number(params, "NumCacheClusters", 1..=i64::from(MEMBERS_MAX))?;
+        let shards = validation::number(params, "NumNodeGroups", 1..=i64::from(SHARDS_MAX))?;
+        let replicas = validation::number(params, "ReplicasPerNodeGroup", 0..=REPLICAS_MAX)?;
+        let members = validation::number(params, "NumCacheClusters", 1..=i64::from(MEMBERS_MAX))?;
         if members.is_some() && (shards.is_some_and(|n| n > 1) || replicas.is_some()) {
             return refused(
                 "Use NumCacheClusters without cluster mode, or NumNodeGroups and ReplicasPerNodeGroup.",
@@ -176,7 +185,7 @@ impl Layout {
         let from_snapshot = slots
             .as_ref()
             .and_then(|slots| u16::try_from(slots.len()).ok());
-        let mut layout = Layout {
+        let mut layout = ReplicationGroupLayout {
             cluster_mode,
             shards: shards.or(from_snapshot).unwrap_or(1),
             replicas: replicas.unwrap_or_else(|| members.map_or(0, |members| members - 1)),
@@ -189,7 +198,7 @@ impl Layout {
     }
 
     /// Reads the shards' zones and replica count from `NodeGroupConfiguration`. Every shard must have the same number of replicas.
-    fn read_configuration(&mut self, context: &Context<'_>) -> Result<()> {
+    fn read_configuration(&mut self, context: &RequestContext<'_>) -> Result<()> {
         let given = context
             .params
             .structures("NodeGroupConfiguration", "NodeGroupConfiguration");
@@ -207,7 +216,7 @@ impl Layout {
                     "Slots in NodeGroupConfiguration is not offered here: slots are spread evenly.",
                 );
             }
-            let replicas = check::number(shard, "ReplicaCount", 0..=REPLICAS_MAX)?;
+            let replicas = validation::number(shard, "ReplicaCount", 0..=REPLICAS_MAX)?;
             let replicas = replicas.unwrap_or(self.replicas);
             if at > 0 && replicas != self.replicas {
                 return refused(
@@ -218,7 +227,7 @@ impl Layout {
             let primary = shard.text("PrimaryAvailabilityZone");
             let others = shard.texts("ReplicaAvailabilityZones", "AvailabilityZone");
             for zone in primary.into_iter().chain(others.unwrap_or_default()) {
-                self.zones.push(check::zone(context, zone)?);
+                self.zones.push(validation::zone(context, zone)?);
             }
         }
         Ok(())
@@ -235,9 +244,9 @@ impl Layout {
         ))
     }
 
-    fn plan(&self) -> Vec<ShardPlan> {
+    fn plan(&self) -> Vec<NewShardPlan> {
         let members = usize::from(self.replicas) + 1;
-        let shard = |at: u16| ShardPlan {
+        let shard = |at: u16| NewShardPlan {
             slots: match &self.slots {
                 _ if !self.cluster_mode => Vec::new(),
                 Some(slots) => slots.get(usize::from(at)).cloned().unwrap_or_default(),
@@ -258,9 +267,9 @@ impl Layout {
 /// Whether the request creates a replication group in cluster mode. Besides `ClusterMode`, its parameter group, its number of
 /// shards or its source snapshot can imply that.
 fn is_cluster_mode(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     shards: Option<u16>,
-    source: Option<&Stored<Snapshot>>,
+    source: Option<&StoredRecord<Snapshot>>,
     by_group: bool,
 ) -> Result<bool> {
     let params = &context.params;
@@ -280,7 +289,7 @@ fn is_cluster_mode(
 
 /// Refuses cluster mode before Redis 7.0. That version added two needed features: a configurable bus port, and shards that keep
 /// their replicas while they have no slots.
-fn require_cluster_version(settings: &Settings) -> Result<()> {
+fn require_cluster_version(settings: &CacheSettings) -> Result<()> {
     let version = &settings.engine_version;
     if settings.cluster_mode && version_key(version) < version_key(CLUSTER_VERSION_MIN) {
         return refused(format!(

@@ -1,29 +1,27 @@
 //! `DescribeReplicationGroups`, `TestFailover`, `DeleteReplicationGroup`.
 
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_wire::page::PageRequest;
 
-use crate::api::cache::Caches;
-use crate::api::replication_group::shape;
-use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, snapshot};
-use crate::model::{Cache, Desired, Order, ShardNumber, Status};
+use crate::api::cache::CacheInventory;
+use crate::api::replication_group::xml;
+use crate::api::{ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, snapshot};
+use crate::model::{Cache, CacheOperation, CacheStatus, DesiredState, ShardNumber};
 
 /// `DescribeReplicationGroups`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
-    let caches = Caches::read(context).await?;
-    let groups: Vec<&Stored<Cache>> = match context.params.text("ReplicationGroupId") {
+    let caches = CacheInventory::read(context).await?;
+    let groups: Vec<&StoredRecord<Cache>> = match context.params.text("ReplicationGroupId") {
         Some(name) => vec![caches.group(name)?],
         None => caches.groups().collect(),
     };
     let page = page.cut(groups, |group| group.id.clone());
-    Ok(page.into_result("ReplicationGroups", |group| {
-        shape::to_element(context, group)
-    }))
+    Ok(page.into_result("ReplicationGroups", |group| xml::to_element(context, group)))
 }
 
 /// `TestFailover`.
-pub(crate) async fn test_failover(context: &Context<'_>) -> Reply {
+pub(crate) async fn test_failover(context: &RequestContext<'_>) -> Reply {
     let shard_name = context.params.required("NodeGroupId")?;
     change(context, |_, cache, group| {
         let shard = shard_number(group, shard_name)?;
@@ -34,17 +32,17 @@ pub(crate) async fn test_failover(context: &Context<'_>) -> Reply {
                 cache.id
             )));
         }
-        group.orders.push(Order::TestFailover(shard)); Ok(Txn::new())})
+        group.orders.push(CacheOperation::TestFailover(shard)); Ok(Txn::new())})
     .await
 }
 
 /// `DeleteReplicationGroup`.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required("ReplicationGroupId")?;
     retry(|| async {
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         let stored = caches.group(name)?;
-        let (txn, cache) = deleted(context, Kind::ReplicationGroup, stored).await?;
+        let (txn, cache) = deleted(context, ErrorResourceKind::ReplicationGroup, stored).await?;
         write(context, txn, stored, cache).await
     })
     .await
@@ -52,16 +50,16 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 
 /// Marks a cache for deletion. Returns it with a transaction that creates the record of its final snapshot, if one is requested.
 pub(crate) async fn deleted(
-    context: &Context<'_>,
-    kind: Kind,
-    stored: &Stored<Cache>,
+    context: &RequestContext<'_>,
+    kind: ErrorResourceKind,
+    stored: &StoredRecord<Cache>,
 ) -> Result<(Txn, Cache)> {
     if matches!(
         stored.record.status,
-        Status::Deleting | Status::Snapshotting
+        CacheStatus::Deleting | CacheStatus::Snapshotting
     ) {
         let what = match kind {
-            Kind::ReplicationGroup => "Replication group",
+            ErrorResourceKind::ReplicationGroup => "Replication group",
             _ => "Cache cluster",
         };
         let why = format!(
@@ -82,8 +80,8 @@ pub(crate) async fn deleted(
         }
     };
     let mut cache = stored.record.clone();
-    cache.desired = Desired::Deleted { final_snapshot };
-    cache.status = Status::Deleting;
+    cache.desired = DesiredState::Deleted { final_snapshot };
+    cache.status = CacheStatus::Deleting;
     Ok((txn, cache))
 }
 
@@ -97,12 +95,12 @@ pub(super) fn shard_number(cache: &Cache, name: &str) -> Result<ShardNumber> {
 }
 
 /// Refuses a replication group that has an operation in progress.
-pub(super) fn require_available(stored: &Stored<Cache>) -> Result<()> {
-    if stored.record.status == Status::Available {
+pub(super) fn require_available(stored: &StoredRecord<Cache>) -> Result<()> {
+    if stored.record.status == CacheStatus::Available {
         return Ok(());
     }
     Err(ElastiCacheError::InvalidState(
-        Kind::ReplicationGroup,
+        ErrorResourceKind::ReplicationGroup,
         format!(
             "Replication group {} must be in available state to modify; it is {}.",
             stored.id,
@@ -113,28 +111,28 @@ pub(super) fn require_available(stored: &Stored<Cache>) -> Result<()> {
 
 /// Modifies the available group that the request names, and describes it. `edit` changes a copy of its record.
 pub(super) async fn change(
-    context: &Context<'_>,
-    edit: impl Fn(&Caches, &Stored<Cache>, &mut Cache) -> Result<Txn> + Sync,
+    context: &RequestContext<'_>,
+    edit: impl Fn(&CacheInventory, &StoredRecord<Cache>, &mut Cache) -> Result<Txn> + Sync,
 ) -> Reply {
     change_if(context, |_| false, edit).await
 }
 
 /// As [`change`], but also for a group that is not available, if `is_able` says so.
 pub(super) async fn change_if(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     is_able: fn(&Cache) -> bool,
-    edit: impl Fn(&Caches, &Stored<Cache>, &mut Cache) -> Result<Txn> + Sync,
+    edit: impl Fn(&CacheInventory, &StoredRecord<Cache>, &mut Cache) -> Result<Txn> + Sync,
 ) -> Reply {
     let name = context.params.required("ReplicationGroupId")?;
     retry(|| async {
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         let stored = caches.group(name)?;
         if !is_able(&stored.record) {
             require_available(stored)?;
         }
         let mut cache = stored.record.clone();
         let txn = edit(&caches, stored, &mut cache)?;
-        cache.status = Status::Modifying;
+        cache.status = CacheStatus::Modifying;
         write(context, txn, stored, cache).await
     })
     .await
@@ -142,27 +140,27 @@ pub(super) async fn change_if(
 
 /// Commits a changed replication group's record, and returns its description as the API's response.
 pub(super) async fn write(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     txn: Txn,
-    stored: &Stored<Cache>,
+    stored: &StoredRecord<Cache>,
     cache: Cache,
 ) -> Reply {
     let stored = commit(context, txn, stored, cache).await?;
-    Ok(vec![shape::to_element(context, &stored)])
+    Ok(vec![xml::to_element(context, &stored)])
 }
 
 /// Writes a changed cache, and gives it as it is stored.
 pub(crate) async fn commit(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     txn: Txn,
-    stored: &Stored<Cache>,
+    stored: &StoredRecord<Cache>,
     cache: Cache,
-) -> Result<Stored<Cache>> {
-    if cache.desired == Desired::Running {
+) -> Result<StoredRecord<Cache>> {
+    if cache.desired == DesiredState::Running {
         context.require_key(&cache.settings)?;
     }
     let revision = context.commit(txn.replace(stored, &cache)).await?;
-    Ok(Stored {
+    Ok(StoredRecord {
         id: stored.id.clone(),
         revision,
         record: cache,

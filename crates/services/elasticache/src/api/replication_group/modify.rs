@@ -1,20 +1,20 @@
 //! `ModifyReplicationGroup`.
 
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 
-use crate::api::cache::{Caches, change_settings, change_waiting, finish};
-use crate::api::engines::Engines;
+use crate::api::cache::{CacheInventory, change_settings, change_waiting, finish};
+use crate::api::engines::AvailableEngines;
 use crate::api::replication_group::create::check_failover;
-use crate::api::replication_group::{auth, lifecycle, protection, shape};
-use crate::api::{Context, Reply, Result, invalid, refused, user};
-use crate::model::{Cache, Order};
+use crate::api::replication_group::{auth, lifecycle, tls_and_durability, xml};
+use crate::api::{Reply, RequestContext, Result, invalid, refused, user};
+use crate::model::{Cache, CacheOperation};
 
 /// `ModifyReplicationGroup`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = params.required("ReplicationGroupId")?;
     retry(|| async {
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         let stored = caches.group(name)?;
         if !stored.record.is_stuck() {
             lifecycle::require_available(stored)?;
@@ -24,7 +24,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         change_settings(context, &mut cache)?;
         auth::change(context, &mut cache.settings).await?;
         change_failover(context, &mut cache).await?;
-        protection::change(context, &mut cache).await?;
+        tls_and_durability::change(context, &mut cache).await?;
         make_primary(context, &caches, stored, &mut cache)?;
         let group = change_waiting(context, &mut cache).await?;
         finish(context, &mut cache)?;
@@ -35,15 +35,15 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 }
 
 /// Refuses changes to settings that are fixed at creation.
-fn refuse_fixed(context: &Context<'_>, cache: &Cache) -> Result<()> {
+fn refuse_fixed(context: &RequestContext<'_>, cache: &Cache) -> Result<()> {
     let params = &context.params;
-    if !params.admits("ClusterMode", shape::enabled(cache.settings.cluster_mode)) {
+    if !params.admits("ClusterMode", xml::enabled(cache.settings.cluster_mode)) {
         return refused("ClusterMode cannot be changed here: create another group.");
     }
     Ok(())
 }
 
-async fn change_failover(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
+async fn change_failover(context: &RequestContext<'_>, cache: &mut Cache) -> Result<()> {
     let params = &context.params;
     let requested = params.boolean("AutomaticFailoverEnabled")?;
     let multi_az = params.boolean("MultiAZEnabled")?;
@@ -60,7 +60,9 @@ async fn change_failover(context: &Context<'_>, cache: &mut Cache) -> Result<()>
     }
     check_failover(&wanted)?;
     if wanted.automatic_failover && !wanted.cluster_mode {
-        Engines::read(context).await?.check_sentinels(context)?;
+        AvailableEngines::read(context)
+            .await?
+            .check_sentinels(context)?;
     }
     let now = cache.settings.automatic_failover;
     cache.pending.automatic_failover = Some(wanted.automatic_failover).filter(|w| *w != now);
@@ -70,9 +72,9 @@ async fn change_failover(context: &Context<'_>, cache: &mut Cache) -> Result<()>
 
 /// `PrimaryClusterId`: a member of the group that is to lead.
 fn make_primary(
-    context: &Context<'_>,
-    caches: &Caches,
-    stored: &Stored<Cache>,
+    context: &RequestContext<'_>,
+    caches: &CacheInventory,
+    stored: &StoredRecord<Cache>,
     cache: &mut Cache,
 ) -> Result<()> {
     let Some(name) = context.params.text("PrimaryClusterId") else {
@@ -88,7 +90,7 @@ fn make_primary(
     };
     let primary = cache.topology.shards.get(&shard).and_then(|s| s.primary);
     if primary != Some(member) {
-        cache.order(Order::MakePrimary(shard, member));
+        cache.order(CacheOperation::MakePrimary(shard, member));
     }
     Ok(())
 }

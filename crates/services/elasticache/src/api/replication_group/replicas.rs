@@ -3,23 +3,28 @@
 use std::collections::BTreeMap;
 
 use quorate_base::{UnixMillis, ZoneName};
-use quorate_control::{Endpoint, EndpointProtocol, Stored, Txn, retry};
+use quorate_control::{Endpoint, EndpointProtocol, StoredRecord, Txn, retry};
 use quorate_wire::tags::read_tags;
 
-use crate::api::cache::{Caches, ClusterRef, reserve};
+use crate::api::cache::{CacheClusterRef, CacheInventory, reserve};
 use crate::api::replication_group::create::{REPLICAS_MAX, check_failover};
 use crate::api::replication_group::lifecycle::{
     change, change_if, commit, require_available, shard_number,
 };
-use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, check, invalid, refused};
+use crate::api::{
+    ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, invalid, refused,
+    validation,
+};
 use crate::decide::endpoints::member_endpoint_id;
-use crate::model::{Cache, Member, MemberNumber, MemberState, Order, ShardNumber, Status};
+use crate::model::{
+    Cache, CacheOperation, CacheStatus, MemberNumber, MemberState, ShardMember, ShardNumber,
+};
 
 /// Each shard's requested replica count, and the zones for added replicas.
-type Wanted = BTreeMap<ShardNumber, (u16, Vec<ZoneName>)>;
+type RequestedReplicaCounts = BTreeMap<ShardNumber, (u16, Vec<ZoneName>)>;
 
 /// `IncreaseReplicaCount`.
-pub(crate) async fn increase_replicas(context: &Context<'_>) -> Reply {
+pub(crate) async fn increase_replicas(context: &RequestContext<'_>) -> Reply {
     require_immediate(context)?;
     change(context, |_, stored, cache| { let mut txn = Txn::new();
         for (shard, (wanted, zones)) in wanted(context, cache)? {
@@ -43,7 +48,7 @@ pub(crate) async fn increase_replicas(context: &Context<'_>) -> Reply {
 }
 
 /// `DecreaseReplicaCount`.
-pub(crate) async fn decrease_replicas(context: &Context<'_>) -> Reply {
+pub(crate) async fn decrease_replicas(context: &RequestContext<'_>) -> Reply {
     require_immediate(context)?;
     let named = context.params.list("ReplicasToRemove", "member");
     change_if(context, Cache::is_stuck, |caches, stored, cache| {
@@ -55,7 +60,7 @@ pub(crate) async fn decrease_replicas(context: &Context<'_>) -> Reply {
         for (shard, members) in going {
             let left = replicas_of(cache, shard) - u16::try_from(members.len()).unwrap_or(0);
             cache.settings.replicas = left;
-            cache.order(Order::Remove(shard, members));
+            cache.order(CacheOperation::Remove(shard, members));
         }
         check_failover(&cache.settings)?;
         Ok(Txn::new())
@@ -65,16 +70,16 @@ pub(crate) async fn decrease_replicas(context: &Context<'_>) -> Reply {
 
 /// Adds a replica under an identifier of its own (`CreateCacheCluster` into a group).
 pub(crate) async fn add_replica(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     group: &str,
     cluster_id: &str,
     zone: Option<ZoneName>,
-) -> Result<Stored<Cache>> {
+) -> Result<StoredRecord<Cache>> {
     retry(|| async {
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         if caches.is_taken(cluster_id) {
             let id = cluster_id.to_owned();
-            return Err(ElastiCacheError::AlreadyExists(Kind::CacheCluster, id));
+            return Err(ElastiCacheError::AlreadyExists(ErrorResourceKind::CacheCluster, id));
         }
         let stored = caches.group(group)?;
         require_available(stored)?;
@@ -103,7 +108,7 @@ pub(crate) async fn add_replica(
             added.tags = Some(own);
         }
         cache.settings.replicas = has + 1;
-        cache.status = Status::Modifying;
+        cache.status = CacheStatus::Modifying;
         commit(context, txn, stored, cache).await
     })
     .await
@@ -111,12 +116,17 @@ pub(crate) async fn add_replica(
 
 /// Returns a replication group's record with one replica removed, for a `DeleteCacheCluster` request that names that replica.
 pub(crate) fn remove_replica(
-    stored: &Stored<Cache>,
+    stored: &StoredRecord<Cache>,
     name: &str,
     shard: ShardNumber,
     member: MemberNumber,
 ) -> Result<Cache> {
-    let kept = |why: String| Err(ElastiCacheError::InvalidState(Kind::CacheCluster, why));
+    let kept = |why: String| {
+        Err(ElastiCacheError::InvalidState(
+            ErrorResourceKind::CacheCluster,
+            why,
+        ))
+    };
     let mut cache = stored.record.clone();
     let has = replicas_of(&cache, shard);
     if has == 0 {
@@ -141,14 +151,16 @@ pub(crate) fn remove_replica(
     }
     require_available(stored)?;
     cache.settings.replicas = has - 1;
-    cache.orders.push(Order::Remove(shard, vec![member]));
-    cache.status = Status::Modifying;
+    cache
+        .orders
+        .push(CacheOperation::Remove(shard, vec![member]));
+    cache.status = CacheStatus::Modifying;
     Ok(cache)
 }
 
 /// Adds a member to a shard, without a node yet, and adds its endpoint to the transaction.
 pub(super) fn add_member(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     id: &str,
     cache: &mut Cache,
     shard_number: ShardNumber,
@@ -160,7 +172,7 @@ pub(super) fn add_member(
     let shard = cache.topology.shards.entry(shard_number).or_default();
     shard.last_member += 1;
     let number = MemberNumber(shard.last_member);
-    let mut member = Member::requested(at, zone, UnixMillis::now());
+    let mut member = ShardMember::requested(at, zone, UnixMillis::now());
     member.cluster_id = cluster_id;
     shard.members.insert(number, member);
     let endpoint = Endpoint::without_targets(at, EndpointProtocol::Opaque);
@@ -170,7 +182,7 @@ pub(super) fn add_member(
 /// A shard's replicas that are not being removed.
 fn staying(cache: &Cache, number: ShardNumber) -> Vec<MemberNumber> {
     let is_ordered = |member: &MemberNumber| {
-        let removes = |it: &Order| matches!(it, Order::Remove(of, going) if *of == number && going.contains(member));
+        let removes = |it: &CacheOperation| matches!(it, CacheOperation::Remove(of, going) if *of == number && going.contains(member));
         cache.orders.iter().any(removes)
     };
     let shard = cache.topology.shards.get(&number);
@@ -185,7 +197,10 @@ fn replicas_of(cache: &Cache, shard: ShardNumber) -> u16 {
 }
 
 /// For each shard whose replica count is reduced, the replicas to remove: those with the highest numbers.
-fn surplus(context: &Context<'_>, cache: &Cache) -> Result<Vec<(ShardNumber, Vec<MemberNumber>)>> {
+fn surplus(
+    context: &RequestContext<'_>,
+    cache: &Cache,
+) -> Result<Vec<(ShardNumber, Vec<MemberNumber>)>> {
     let mut going = Vec::new();
     for (number, (wanted, _)) in wanted(context, cache)? {
         let has = replicas_of(cache, number);
@@ -201,13 +216,13 @@ fn surplus(context: &Context<'_>, cache: &Cache) -> Result<Vec<(ShardNumber, Vec
 }
 
 fn named_members(
-    caches: &Caches,
-    stored: &Stored<Cache>,
+    caches: &CacheInventory,
+    stored: &StoredRecord<Cache>,
     names: &[&str],
 ) -> Result<Vec<(ShardNumber, Vec<MemberNumber>)>> {
     let mut going: BTreeMap<ShardNumber, Vec<MemberNumber>> = BTreeMap::new();
     for name in names {
-        let cluster: ClusterRef<'_> = caches.cluster(name)?;
+        let cluster: CacheClusterRef<'_> = caches.cluster(name)?;
         let member = cluster.member.filter(|_| cluster.stored.id == stored.id);
         let replica =
             member.filter(|(shard, member)| staying(&stored.record, *shard).contains(member));
@@ -227,10 +242,10 @@ fn named_members(
 
 /// Reads each shard's requested replica count: from `NewReplicaCount` for all shards, or from `ReplicaConfiguration` for the listed
 /// ones.
-fn wanted(context: &Context<'_>, cache: &Cache) -> Result<Wanted> {
+fn wanted(context: &RequestContext<'_>, cache: &Cache) -> Result<RequestedReplicaCounts> {
     let params = &context.params;
     let bounds = 0..=REPLICAS_MAX;
-    let all = check::number(params, "NewReplicaCount", bounds.clone())?;
+    let all = validation::number(params, "NewReplicaCount", bounds.clone())?;
     let given = params.structures("ReplicaConfiguration", "ConfigureShard");
     match (all, given.is_empty()) {
         (Some(_), false) | (None, true) => {
@@ -242,11 +257,11 @@ fn wanted(context: &Context<'_>, cache: &Cache) -> Result<Wanted> {
         }
         (None, false) => {}
     }
-    let mut wanted = Wanted::new();
+    let mut wanted = RequestedReplicaCounts::new();
     for shard in given {
         let number = shard_number(cache, shard.required("NodeGroupId")?)?;
         shard.required("NewReplicaCount")?;
-        let count = check::number(&shard, "NewReplicaCount", bounds.clone())?.unwrap_or(0);
+        let count = validation::number(&shard, "NewReplicaCount", bounds.clone())?.unwrap_or(0);
         let zones = shard.texts("PreferredAvailabilityZones", "PreferredAvailabilityZone");
         let zones = zones.unwrap_or_default();
         // As at AWS, `PreferredAvailabilityZones` may list the zones of all of the shard's nodes. The last ones are then those of
@@ -259,14 +274,14 @@ fn wanted(context: &Context<'_>, cache: &Cache) -> Result<Wanted> {
         let zones: Result<Vec<ZoneName>> = zones
             .into_iter()
             .skip(skip)
-            .map(|zone| check::zone(context, zone))
+            .map(|zone| validation::zone(context, zone))
             .collect();
         wanted.insert(number, (count, zones?));
     }
     Ok(wanted)
 }
 
-fn require_immediate(context: &Context<'_>) -> Result<()> {
+fn require_immediate(context: &RequestContext<'_>) -> Result<()> {
     context.params.required("ApplyImmediately")?;
     if context.params.flag("ApplyImmediately")? {
         return Ok(());

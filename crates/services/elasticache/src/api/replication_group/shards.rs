@@ -1,21 +1,22 @@
 //! `ModifyReplicationGroupShardConfiguration`: shards are added empty, and removed once empty. The controller migrates the slots.
 
 use quorate_base::{Epoch, ZoneName};
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 
 use crate::api::replication_group::create::SHARDS_MAX;
 use crate::api::replication_group::lifecycle::{change, shard_number};
-use crate::api::replication_group::protection;
 use crate::api::replication_group::replicas::add_member;
-use crate::api::{Context, ElastiCacheError, Reply, Result, check, invalid, refused};
-use crate::model::{Cache, MemberNumber, Order, ShardNumber};
+use crate::api::replication_group::tls_and_durability;
+use crate::api::{ElastiCacheError, Reply, RequestContext, Result, invalid, refused, validation};
+use crate::model::{Cache, CacheOperation, MemberNumber, ShardNumber};
 
 /// `ModifyReplicationGroupShardConfiguration`.
-pub(crate) async fn reshard(context: &Context<'_>) -> Reply {
+pub(crate) async fn reshard(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     params.required("NodeGroupCount")?;
     params.required("ApplyImmediately")?;
-    let wanted = check::number(params, "NodeGroupCount", 1..=i64::from(SHARDS_MAX))?.unwrap_or(1);
+    let wanted =
+        validation::number(params, "NodeGroupCount", 1..=i64::from(SHARDS_MAX))?.unwrap_or(1);
     if !context.params.flag("ApplyImmediately")? {
         return invalid(
             "ApplyImmediately must be true: shards are not changed in the maintenance window.",
@@ -28,7 +29,7 @@ pub(crate) async fn reshard(context: &Context<'_>) -> Reply {
                 stored.id
             ));
         }
-        protection::check_resharding(&cache.settings)?;
+        tls_and_durability::check_resharding(&cache.settings)?;
         let has = cache.topology.shards.len();
         let txn = if usize::from(wanted) > has {
             add_shards(context, stored, cache, usize::from(wanted) - has)?
@@ -41,8 +42,8 @@ pub(crate) async fn reshard(context: &Context<'_>) -> Reply {
 }
 
 fn add_shards(
-    context: &Context<'_>,
-    stored: &Stored<Cache>,
+    context: &RequestContext<'_>,
+    stored: &StoredRecord<Cache>,
     cache: &mut Cache,
     count: usize,
 ) -> Result<Txn> {
@@ -62,7 +63,7 @@ fn add_shards(
             .and_then(|shard| shard.texts("PreferredAvailabilityZones", "AvailabilityZone"))
             .unwrap_or_default()
             .into_iter()
-            .map(|zone| check::zone(context, zone))
+            .map(|zone| validation::zone(context, zone))
             .collect();
         let zones = zones?;
         let number = ShardNumber(number);
@@ -77,7 +78,7 @@ fn add_shards(
     Ok(txn)
 }
 
-fn remove_shards(context: &Context<'_>, cache: &mut Cache, count: usize) -> Result<()> {
+fn remove_shards(context: &RequestContext<'_>, cache: &mut Cache, count: usize) -> Result<()> {
     if count == 0 {
         return Err(ElastiCacheError::NoOperation(String::from(
             "The group already has as many shards as requested.",
@@ -111,6 +112,6 @@ fn remove_shards(context: &Context<'_>, cache: &mut Cache, count: usize) -> Resu
             going.len()
         ));
     }
-    cache.orders.push(Order::RemoveShards(going));
+    cache.orders.push(CacheOperation::RemoveShards(going));
     Ok(())
 }

@@ -1,39 +1,40 @@
 //! `CreateServerlessCache`.
 
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 
-use crate::api::cache::{Plan, ShardPlan, default_port, write_new_telling};
-use crate::api::engines::{self, Engines, check_reads};
-use crate::api::serverless::{request, shape};
+use crate::api::cache::{NewCachePlan, NewShardPlan, default_port, write_new_with_events};
+use crate::api::engines::{self, AvailableEngines, check_reads};
+use crate::api::serverless::{request, xml};
 use crate::api::{
-    Context, Kind, Reply, Result, check, invalid, refused, snapshot, subnet_group, tags,
+    ErrorResourceKind, Reply, RequestContext, Result, invalid, refused, snapshot, subnet_group,
+    tags, validation,
 };
-use crate::model::{CacheKind, Engine, Serverless, Settings, Snapshot};
+use crate::model::{CacheEngine, CacheKind, CacheSettings, ServerlessSettings, Snapshot};
 use crate::offerings::{default_group, family_of_any_version};
 
 /// The replicas of a serverless cache. With the primary, that is one member in each of three zones.
 const REPLICAS: u16 = 2;
 
 /// `CreateServerlessCache`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let id = check::cache_id(
+    let id = validation::cache_id(
         "ServerlessCacheName",
         params.required("ServerlessCacheName")?,
     )?;
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let mut settings = defaults(context, &engines)?;
     let notices = request::apply(context, &mut settings).await?;
     let source = restore_source(context).await?;
     if let Some(source) = &source {
         check_fit(&settings, source, engines.serverless_capacity()?)?;
     }
-    let plan = Plan {
+    let plan = NewCachePlan {
         kind: match settings.engine {
-            Engine::Redis | Engine::Valkey => CacheKind::ReplicationGroup,
-            Engine::Memcached => CacheKind::Memcached,
+            CacheEngine::Redis | CacheEngine::Valkey => CacheKind::ReplicationGroup,
+            CacheEngine::Memcached => CacheKind::Memcached,
         },
-        shards: vec![ShardPlan {
+        shards: vec![NewShardPlan {
             slots: Vec::new(),
             zones: vec![None; usize::from(settings.replicas) + 1],
         }],
@@ -41,16 +42,16 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         tags: tags::of_restored(params, source.as_ref())?,
         restore_from: source.map(|snapshot| snapshot.id),
     };
-    let stored = write_new_telling(context, &id, plan, &notices).await?;
-    Ok(vec![shape::cache("ServerlessCache", context, &stored)])
+    let stored = write_new_with_events(context, &id, plan, &notices).await?;
+    Ok(vec![xml::cache("ServerlessCache", context, &stored)])
 }
 
 /// Builds a new serverless cache's default settings, from the requested engine and its version.
-fn defaults(context: &Context<'_>, engines: &Engines) -> Result<Settings> {
+fn defaults(context: &RequestContext<'_>, engines: &AvailableEngines) -> Result<CacheSettings> {
     let engine = engines::engine(context.params.required("Engine")?)?;
     let requested = request::version_asked(&context.params, engine);
     let engine_version = engines.resolve(context, engine, requested)?;
-    let replicates = engine != Engine::Memcached;
+    let replicates = engine != CacheEngine::Memcached;
     if replicates {
         engines.check_sentinels(context)?;
         engines.check_zones(context, engine, &engine_version, &context.region.zones)?;
@@ -59,8 +60,8 @@ fn defaults(context: &Context<'_>, engines: &Engines) -> Result<Settings> {
         context
             .region
             .window_hour
-            .windows(None, None, check::WINDOW_MINUTES_MIN);
-    let settings = Settings {
+            .windows(None, None, validation::WINDOW_MINUTES_MIN);
+    let settings = CacheSettings {
         engine,
         version_asked: engines.reported_version(engine, &engine_version, requested),
         parameter_group: default_group(
@@ -77,23 +78,26 @@ fn defaults(context: &Context<'_>, engines: &Engines) -> Result<Settings> {
         subnet_group: subnet_group::DEFAULT_GROUP.to_owned(),
         snapshot_window,
         maintenance_window,
-        serverless: Some(Serverless::default()),
-        ..Settings::default()
+        serverless: Some(ServerlessSettings::default()),
+        ..CacheSettings::default()
     };
     request::check_version(&settings)?;
     Ok(settings)
 }
 
 /// Looks up the snapshot that the request's `SnapshotArnsToRestore` names, if it names one.
-async fn restore_source(context: &Context<'_>) -> Result<Option<Stored<Snapshot>>> {
+async fn restore_source(context: &RequestContext<'_>) -> Result<Option<StoredRecord<Snapshot>>> {
     let arn = match context.params.list("SnapshotArnsToRestore", "SnapshotArn")[..] {
         [] => return Ok(None),
         [arn] => arn,
         _ => return refused("SnapshotArnsToRestore takes one snapshot here."),
     };
     let kinds = [
-        ("serverlesscachesnapshot", Kind::ServerlessSnapshot),
-        ("snapshot", Kind::Snapshot),
+        (
+            "serverlesscachesnapshot",
+            ErrorResourceKind::ServerlessSnapshot,
+        ),
+        ("snapshot", ErrorResourceKind::Snapshot),
     ];
     let named = kinds
         .into_iter()
@@ -109,7 +113,11 @@ async fn restore_source(context: &Context<'_>) -> Result<Option<Stored<Snapshot>
 }
 
 /// Refuses a snapshot that the new cache could not load.
-fn check_fit(settings: &Settings, source: &Stored<Snapshot>, capacity: u64) -> Result<()> {
+fn check_fit(
+    settings: &CacheSettings,
+    source: &StoredRecord<Snapshot>,
+    capacity: u64,
+) -> Result<()> {
     check_reads(
         settings.engine,
         &settings.engine_version,
@@ -124,7 +132,7 @@ fn check_fit(settings: &Settings, source: &Stored<Snapshot>, capacity: u64) -> R
     let maximum = settings
         .serverless
         .as_ref()
-        .and_then(Serverless::storage_bytes_max);
+        .and_then(ServerlessSettings::storage_bytes_max);
     let space = maximum.unwrap_or(capacity).min(capacity);
     if bytes > space {
         return refused(format!(

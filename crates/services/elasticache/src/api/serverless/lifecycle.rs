@@ -1,21 +1,23 @@
 //! `DescribeServerlessCaches`, `ModifyServerlessCache`, `DeleteServerlessCache`.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_wire::page::PageRequest;
 
-use crate::api::cache::{Caches, change_version, requested_engine};
-use crate::api::engines::Engines;
+use crate::api::cache::{CacheInventory, change_version, requested_engine};
+use crate::api::engines::AvailableEngines;
 use crate::api::replication_group::commit;
-use crate::api::serverless::{request, shape};
-use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, snapshot, user};
+use crate::api::serverless::{request, xml};
+use crate::api::{
+    ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, snapshot, user,
+};
 use crate::events::add_event;
-use crate::model::{Cache, Desired, Order, Snapshot, SnapshotSource, Status};
+use crate::model::{Cache, CacheOperation, CacheStatus, DesiredState, Snapshot, SnapshotSource};
 
 /// `DescribeServerlessCaches`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read_token(&context.params)?;
-    let caches = Caches::read(context).await?;
+    let caches = CacheInventory::read(context).await?;
     let found = match context.params.text("ServerlessCacheName") {
         Some(name) => vec![caches.serverless(name)?],
         None => caches
@@ -25,33 +27,33 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     };
     let page = page.cut(found, |cache| cache.id.clone());
     Ok(page.into_result("ServerlessCaches", |cache| {
-        shape::cache("member", context, cache)
+        xml::cache("member", context, cache)
     }))
 }
 
 /// `ModifyServerlessCache`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     retry(|| async {
         let stored = find_available(context).await?;
         let mut cache = stored.record.clone();
         change_engine(context, &mut cache).await?;
         let notices = request::apply(context, &mut cache.settings).await?;
-        cache.status = Status::Modifying;
+        cache.status = CacheStatus::Modifying;
         let mut txn = user::hold_groups(context, Txn::new(), &cache.settings.auth).await?;
         for notice in notices {
             txn = add_event(txn, UnixMillis::now(), &stored.id, &cache, &notice);
         }
         let stored = commit(context, txn, &stored, cache).await?;
-        Ok(vec![shape::cache("ServerlessCache", context, &stored)])
+        Ok(vec![xml::cache("ServerlessCache", context, &stored)])
     })
     .await
 }
 
 /// Has the controller change the engine or its major version at once.
-async fn change_engine(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
+async fn change_engine(context: &RequestContext<'_>, cache: &mut Cache) -> Result<()> {
     let engine = requested_engine(context, cache)?;
     let becomes = Some(engine).filter(|engine| *engine != cache.settings.engine);
-    let major = shape::major_version(&cache.settings);
+    let major = xml::major_version(&cache.settings);
     if context.params.text_or("MajorEngineVersion", &major) == major && becomes.is_none() {
         return Ok(());
     }
@@ -64,7 +66,7 @@ async fn change_engine(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
     )
     .await?;
     if let Some(version) = &cache.pending.engine_version {
-        Engines::read(context).await?.check_zones(
+        AvailableEngines::read(context).await?.check_zones(
             context,
             engine,
             version,
@@ -76,15 +78,15 @@ async fn change_engine(context: &Context<'_>, cache: &mut Cache) -> Result<()> {
 }
 
 /// `DeleteServerlessCache`.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     retry(|| async {
         let stored = find(context).await?;
-        if stored.record.status == Status::Deleting {
+        if stored.record.status == CacheStatus::Deleting {
             return Err(invalid_state(&stored, "is already being deleted"));
         }
         // Only a pending manual snapshot blocks the deletion: an automated one would be deleted with its cache anyway.
         for order in &stored.record.orders {
-            if let Order::Snapshot { name, .. } = order
+            if let CacheOperation::Snapshot { name, .. } = order
                 && let Some(taken) = context.read::<Snapshot>(name).await?
                 && taken.record.source == SnapshotSource::Manual
             {
@@ -98,26 +100,27 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
         let mut final_snapshot = None;
         if let Some(name) = context.params.text("FinalSnapshotName") {
             let (id, snapshot) =
-                snapshot::intent(context, &stored, Kind::ServerlessCache, name).await?;
+                snapshot::intent(context, &stored, ErrorResourceKind::ServerlessCache, name)
+                    .await?;
             txn = txn.insert(&id, &snapshot);
             final_snapshot = Some(id);
         }
         let cache = Cache {
-            desired: Desired::Deleted { final_snapshot },
-            status: Status::Deleting,
+            desired: DesiredState::Deleted { final_snapshot },
+            status: CacheStatus::Deleting,
             ..stored.record.clone()
         };
         let stored = commit(context, txn, &stored, cache).await?;
-        Ok(vec![shape::cache("ServerlessCache", context, &stored)])
+        Ok(vec![xml::cache("ServerlessCache", context, &stored)])
     })
     .await
 }
 
 /// The cache that the request names, if its status is shown as `available`.
-pub(super) async fn find_available(context: &Context<'_>) -> Result<Stored<Cache>> {
+pub(super) async fn find_available(context: &RequestContext<'_>) -> Result<StoredRecord<Cache>> {
     let stored = find(context).await?;
     match stored.record.status {
-        Status::Available | Status::Snapshotting => Ok(stored),
+        CacheStatus::Available | CacheStatus::Snapshotting => Ok(stored),
         other => Err(invalid_state(
             &stored,
             &format!(
@@ -128,14 +131,17 @@ pub(super) async fn find_available(context: &Context<'_>) -> Result<Stored<Cache
     }
 }
 
-async fn find(context: &Context<'_>) -> Result<Stored<Cache>> {
+async fn find(context: &RequestContext<'_>) -> Result<StoredRecord<Cache>> {
     let name = context.params.required("ServerlessCacheName")?;
-    Caches::read(context).await?.serverless(name).cloned()
+    CacheInventory::read(context)
+        .await?
+        .serverless(name)
+        .cloned()
 }
 
-fn invalid_state(stored: &Stored<Cache>, why: &str) -> ElastiCacheError {
+fn invalid_state(stored: &StoredRecord<Cache>, why: &str) -> ElastiCacheError {
     ElastiCacheError::InvalidState(
-        Kind::ServerlessCache,
+        ErrorResourceKind::ServerlessCache,
         format!("Serverless cache {} {why}.", stored.id),
     )
 }

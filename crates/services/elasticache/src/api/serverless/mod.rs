@@ -1,10 +1,10 @@
-//! Serverless caches and their snapshots. Their records are those of other caches, with `Settings::serverless`.
+//! Serverless caches and their snapshots. Their records are those of other caches, with `CacheSettings::serverless`.
 
 mod create;
 mod lifecycle;
 mod request;
-mod shape;
 mod snapshots;
+mod xml;
 
 pub(crate) use create::create;
 pub(crate) use lifecycle::{delete, describe, modify};

@@ -2,13 +2,13 @@
 
 use std::ops::RangeInclusive;
 
-use quorate_wire::query::Params;
+use quorate_wire::query::QueryParams;
 
-use crate::api::engines::Engines;
-use crate::api::members::SERVERLESS;
+use crate::api::engines::AvailableEngines;
 use crate::api::replication_group::check_groups;
-use crate::api::{Context, Result, check, invalid, refused};
-use crate::model::{Auth, Engine, GB_BYTES, Settings, UsageLimit};
+use crate::api::request_params::SERVERLESS;
+use crate::api::{RequestContext, Result, invalid, refused, validation};
+use crate::model::{CacheEngine, CacheSettings, ClientAuth, GB_BYTES, UsageLimit};
 use crate::offerings::version_key;
 
 const STORAGE_GB: RangeInclusive<u32> = 1..=5_000;
@@ -17,7 +17,10 @@ const DESCRIPTION_CHARS_MAX: usize = 255;
 const REDIS_MAJOR_MIN: u64 = 7;
 
 /// Applies the request to the settings. Returns the sentences of events about limits that the hosts cannot honour.
-pub(super) async fn apply(context: &Context<'_>, settings: &mut Settings) -> Result<Vec<String>> {
+pub(super) async fn apply(
+    context: &RequestContext<'_>,
+    settings: &mut CacheSettings,
+) -> Result<Vec<String>> {
     let params = &context.params;
     SERVERLESS.set(&context.request(), settings)?;
     if let Some(description) = params.raw("Description") {
@@ -35,16 +38,19 @@ pub(super) async fn apply(context: &Context<'_>, settings: &mut Settings) -> Res
         (Some(_), true) => {
             return refused("UserGroupId and RemoveUserGroup cannot both be specified.");
         }
-        (Some(_), _) if settings.engine == Engine::Memcached => {
+        (Some(_), _) if settings.engine == CacheEngine::Memcached => {
             return refused("User groups are not supported for engine memcached.");
         }
         (Some(group), _) => {
-            settings.auth = Auth::Users(check_groups(context, settings.engine, vec![group]).await?)
+            settings.auth =
+                ClientAuth::Users(check_groups(context, settings.engine, vec![group]).await?)
         }
-        (None, true) => settings.auth = Auth::None,
+        (None, true) => settings.auth = ClientAuth::None,
         (None, false) => {}
     }
-    let capacity = Engines::read(context).await?.serverless_capacity()?;
+    let capacity = AvailableEngines::read(context)
+        .await?
+        .serverless_capacity()?;
     let serverless = settings.serverless.get_or_insert_default();
     serverless.generation += 1;
     let mut notices = Vec::new();
@@ -54,7 +60,7 @@ pub(super) async fn apply(context: &Context<'_>, settings: &mut Settings) -> Res
             notices.push(String::from("The minimum of ECPUPerSecond is recorded, but has no effect: the cache is as fast as its engine on one host."));
         }
     }
-    check::word(params, "CacheUsageLimits.DataStorage.Unit", &["GB"])?;
+    validation::word(params, "CacheUsageLimits.DataStorage.Unit", &["GB"])?;
     let Some(limit) = usage_limit(params, "DataStorage", &STORAGE_GB)? else {
         return Ok(notices);
     };
@@ -81,7 +87,7 @@ pub(super) async fn apply(context: &Context<'_>, settings: &mut Settings) -> Res
 
 /// One of `CacheUsageLimits`; none if the request leaves it out.
 fn usage_limit(
-    params: &Params<'_>,
+    params: &QueryParams<'_>,
     name: &str,
     bounds: &RangeInclusive<u32>,
 ) -> Result<Option<UsageLimit>> {
@@ -133,20 +139,20 @@ fn snapshot_window(time: &str) -> Result<String> {
 }
 
 /// `MajorEngineVersion`, as a version that the hosts' engines are searched for.
-pub(super) fn version_asked<'a>(params: &Params<'a>, engine: Engine) -> Option<&'a str> {
+pub(super) fn version_asked<'a>(params: &QueryParams<'a>, engine: CacheEngine) -> Option<&'a str> {
     match (engine, params.text("MajorEngineVersion")) {
         // Few Linux distributions package Valkey 7. Treat a request for it as one for 7.2, for which any later installed version
         // can substitute.
-        (Engine::Valkey, Some("7")) => Some("7.2"),
+        (CacheEngine::Valkey, Some("7")) => Some("7.2"),
         (_, requested) => requested,
     }
 }
 
 /// Refuses the versions that AWS has no serverless caches of.
-pub(super) fn check_version(settings: &Settings) -> Result<()> {
+pub(super) fn check_version(settings: &CacheSettings) -> Result<()> {
     let oldest = match settings.engine {
-        Engine::Redis | Engine::Valkey => vec![REDIS_MAJOR_MIN],
-        Engine::Memcached => vec![1, 6],
+        CacheEngine::Redis | CacheEngine::Valkey => vec![REDIS_MAJOR_MIN],
+        CacheEngine::Memcached => vec![1, 6],
     };
     match [&settings.engine_version, settings.reported_version()]
         .into_iter()

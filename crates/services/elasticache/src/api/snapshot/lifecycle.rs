@@ -3,19 +3,22 @@
 use std::collections::BTreeMap;
 
 use quorate_base::{UnixMillis, ZoneName};
-use quorate_control::{Stored, Txn, retry};
-use quorate_wire::members::Table;
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_wire::page::PageRequest;
+use quorate_wire::parameters::ParameterTable;
 use quorate_wire::tags::read_tags;
 
-use crate::api::cache::Caches;
-use crate::api::members::SNAPSHOTS;
+use crate::api::cache::CacheInventory;
 use crate::api::replication_group::commit;
-use crate::api::snapshot::shape;
-use crate::api::{Context, ElastiCacheError, Kind, Reply, Result, check, invalid, refused, tags};
+use crate::api::request_params::SNAPSHOTS;
+use crate::api::snapshot::xml;
+use crate::api::{
+    ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, invalid, refused, tags,
+    validation,
+};
 use crate::model::{
-    Cache, CacheKind, MemberNumber, Order, Settings, ShardNumber, Snapshot, SnapshotSource,
-    SnapshotStatus, Status,
+    Cache, CacheKind, CacheOperation, CacheSettings, CacheStatus, MemberNumber, ShardNumber,
+    Snapshot, SnapshotSource, SnapshotStatus,
 };
 
 /// The most snapshots on one page of a response.
@@ -24,20 +27,28 @@ const PAGE_MAX: i64 = 50;
 const SNAPSHOT_NAME_CHARS_MAX: usize = 128;
 
 /// `CreateSnapshot`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = params.required("SnapshotName")?;
     let tags = read_tags(params)?;
     retry(|| async {
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         let (kind, stored, member) = match (
             params.text("ReplicationGroupId"),
             params.text("CacheClusterId"),
         ) {
-            (Some(group), None) => (Kind::ReplicationGroup, caches.group(group)?, None),
+            (Some(group), None) => (
+                ErrorResourceKind::ReplicationGroup,
+                caches.group(group)?,
+                None,
+            ),
             (None, Some(cluster)) => {
                 let cluster = caches.cluster(cluster)?;
-                (Kind::CacheCluster, cluster.stored, cluster.member)
+                (
+                    ErrorResourceKind::CacheCluster,
+                    cluster.stored,
+                    cluster.member,
+                )
             }
             _ => {
                 return refused("Give either ReplicationGroupId or CacheClusterId.");
@@ -45,33 +56,33 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         };
         let (id, mut snapshot) = intent(context, stored, kind, name).await?;
         snapshot.tags = tags::inherited(&tags, snapshot.tags)?;
-        if kind == Kind::CacheCluster {
+        if kind == ErrorResourceKind::CacheCluster {
             snapshot.taken_from = source(stored, member);
         }
         SNAPSHOTS.set(&context.request(), &mut snapshot.settings)?;
         context.bind_key(&mut snapshot.settings)?;
-        if stored.record.status != Status::Available && !stored.record.is_stuck() {
+        if stored.record.status != CacheStatus::Available && !stored.record.is_stuck() {
             let why = format!("Cache {} is not in available state.", stored.id);
             return Err(ElastiCacheError::InvalidState(kind, why));
         }
         let mut cache = stored.record.clone();
-        cache.order(Order::Snapshot {
+        cache.order(CacheOperation::Snapshot {
             name: id.clone(),
             member,
         });
         if !cache.is_stuck() {
-            cache.status = Status::Snapshotting;
+            cache.status = CacheStatus::Snapshotting;
         }
         let txn = Txn::new().insert(&id, &snapshot);
         commit(context, txn, stored, cache).await?;
-        Ok(vec![shape::to_element(context, &id, &snapshot, true)])
+        Ok(vec![xml::to_element(context, &id, &snapshot, true)])
     })
     .await
 }
 
 /// The id and zone of a snapshot's source cache cluster; none in cluster mode. `member` is none for a standalone cache.
 fn source(
-    stored: &Stored<Cache>,
+    stored: &StoredRecord<Cache>,
     member: Option<(ShardNumber, MemberNumber)>,
 ) -> Option<(String, ZoneName)> {
     let cache = &stored.record;
@@ -89,9 +100,9 @@ fn source(
 
 /// Builds the catalog id and the initial record of a cache snapshot that is yet to be taken.
 pub(crate) async fn intent(
-    context: &Context<'_>,
-    stored: &Stored<Cache>,
-    kind: Kind,
+    context: &RequestContext<'_>,
+    stored: &StoredRecord<Cache>,
+    kind: ErrorResourceKind,
     name: &str,
 ) -> Result<(String, Snapshot)> {
     context.require_key(&stored.record.settings)?;
@@ -101,7 +112,7 @@ pub(crate) async fn intent(
     }
     if matches!(
         cache.status,
-        Status::Creating | Status::CreateFailed | Status::RestoreFailed
+        CacheStatus::Creating | CacheStatus::CreateFailed | CacheStatus::RestoreFailed
     ) {
         return Err(ElastiCacheError::InvalidState(
             kind,
@@ -130,16 +141,19 @@ pub(crate) async fn intent(
 }
 
 /// `DescribeSnapshots`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read_within(params, PAGE_MAX)?;
     let with_groups = context.params.flag("ShowNodeGroupConfig")?;
-    let mut snapshots: Vec<Stored<Snapshot>> = context.list().await?;
+    let mut snapshots: Vec<StoredRecord<Snapshot>> = context.list().await?;
     snapshots.retain(|snapshot| !snapshot.record.settings.is_serverless());
     if let Some(name) = params.text("SnapshotName") {
         snapshots.retain(|snapshot| snapshot.id.eq_ignore_ascii_case(name));
         if snapshots.is_empty() {
-            return Err(ElastiCacheError::NotFound(Kind::Snapshot, name.to_owned()));
+            return Err(ElastiCacheError::NotFound(
+                ErrorResourceKind::Snapshot,
+                name.to_owned(),
+            ));
         }
     }
     match params.text("SnapshotSource") {
@@ -157,33 +171,39 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
         }
     }
     if let Some(group) = params.text("ReplicationGroupId") {
-        snapshots.retain(|Stored { record, .. }| {
+        snapshots.retain(|StoredRecord { record, .. }| {
             record.kind == CacheKind::ReplicationGroup && record.cache.eq_ignore_ascii_case(group)
         });
     }
     if let Some(cluster) = params.text("CacheClusterId") {
-        snapshots.retain(|Stored { record, .. }| {
-            let of = shape::cluster_of(record);
+        snapshots.retain(|StoredRecord { record, .. }| {
+            let of = xml::cluster_of(record);
             of.is_some_and(|of| of.eq_ignore_ascii_case(cluster))
         });
     }
     let page = page.cut(snapshots, |snapshot| snapshot.id.clone());
     Ok(page.into_result("Snapshots", |snapshot| {
-        shape::to_element(context, &snapshot.id, &snapshot.record, with_groups)
+        xml::to_element(context, &snapshot.id, &snapshot.record, with_groups)
     }))
 }
 
 /// `CopySnapshot`.
-pub(crate) async fn copy(context: &Context<'_>) -> Reply {
-    let (id, snapshot) = begin_copy(context, Kind::Snapshot, SNAPSHOTS, "SnapshotName").await?;
-    Ok(vec![shape::to_element(context, &id, &snapshot, true)])
+pub(crate) async fn copy(context: &RequestContext<'_>) -> Reply {
+    let (id, snapshot) = begin_copy(
+        context,
+        ErrorResourceKind::Snapshot,
+        SNAPSHOTS,
+        "SnapshotName",
+    )
+    .await?;
+    Ok(vec![xml::to_element(context, &id, &snapshot, true)])
 }
 
 /// Writes the record of a snapshot copy. The request parameters `Source{member}` and `Target{member}` name the two snapshots.
 pub(crate) async fn begin_copy(
-    context: &Context<'_>,
-    kind: Kind,
-    table: &Table,
+    context: &RequestContext<'_>,
+    kind: ErrorResourceKind,
+    table: &ParameterTable,
     member: &str,
 ) -> Result<(String, Snapshot)> {
     let params = &context.params;
@@ -212,16 +232,16 @@ pub(crate) async fn begin_copy(
 }
 
 /// `DeleteSnapshot`.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required("SnapshotName")?;
-    let (id, snapshot) = begin_deletion(context, Kind::Snapshot, name).await?;
-    Ok(vec![shape::to_element(context, &id, &snapshot, true)])
+    let (id, snapshot) = begin_deletion(context, ErrorResourceKind::Snapshot, name).await?;
+    Ok(vec![xml::to_element(context, &id, &snapshot, true)])
 }
 
 /// Marks a snapshot as `deleting`, unless it is being read, as by a copy.
 pub(crate) async fn begin_deletion(
-    context: &Context<'_>,
-    kind: Kind,
+    context: &RequestContext<'_>,
+    kind: ErrorResourceKind,
     name: &str,
 ) -> Result<(String, Snapshot)> {
     retry(|| async {
@@ -229,12 +249,12 @@ pub(crate) async fn begin_deletion(
         if stored.record.status != SnapshotStatus::Failed {
             require_available(&stored)?;
         }
-        let copies: Vec<Stored<Snapshot>> = context.list().await?;
-        let is_copy = |copy: &&Stored<Snapshot>| {
+        let copies: Vec<StoredRecord<Snapshot>> = context.list().await?;
+        let is_copy = |copy: &&StoredRecord<Snapshot>| {
             copy.record.status == SnapshotStatus::Copying
                 && copy.record.copied_from.as_ref() == Some(&stored.id)
         };
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         let restoring = caches.find(|cache| cache.restore_from.as_ref() == Some(&stored.id));
         let user = copies.iter().find(is_copy).map(|copy| &copy.id);
         if let Some(user) = user.or(restoring.map(|cache| &cache.id)) {
@@ -254,10 +274,10 @@ pub(crate) async fn begin_deletion(
 
 /// The snapshot with this name. Serverless caches and other caches do not see each other's.
 pub(crate) async fn find(
-    context: &Context<'_>,
-    kind: Kind,
+    context: &RequestContext<'_>,
+    kind: ErrorResourceKind,
     name: &str,
-) -> Result<Stored<Snapshot>> {
+) -> Result<StoredRecord<Snapshot>> {
     let stored = context.find::<Snapshot>(kind, name).await?;
     match kind_of(&stored.record.settings) == kind {
         true => Ok(stored),
@@ -267,24 +287,24 @@ pub(crate) async fn find(
 
 /// Looks up a snapshot like [`find`], for reading its data. Fails unless the snapshot is available and its KMS key is enabled.
 pub(crate) async fn find_available(
-    context: &Context<'_>,
-    kind: Kind,
+    context: &RequestContext<'_>,
+    kind: ErrorResourceKind,
     name: &str,
-) -> Result<Stored<Snapshot>> {
+) -> Result<StoredRecord<Snapshot>> {
     let stored = find(context, kind, name).await?;
     require_available(&stored)?;
     context.require_key(&stored.record.settings)?;
     Ok(stored)
 }
 
-fn kind_of(settings: &Settings) -> Kind {
+fn kind_of(settings: &CacheSettings) -> ErrorResourceKind {
     match settings.is_serverless() {
-        true => Kind::ServerlessSnapshot,
-        false => Kind::Snapshot,
+        true => ErrorResourceKind::ServerlessSnapshot,
+        false => ErrorResourceKind::Snapshot,
     }
 }
 
-fn require_available(stored: &Stored<Snapshot>) -> Result<()> {
+fn require_available(stored: &StoredRecord<Snapshot>) -> Result<()> {
     if stored.record.status == SnapshotStatus::Available && stored.record.export_to.is_none() {
         return Ok(());
     }
@@ -295,12 +315,12 @@ fn require_available(stored: &Stored<Snapshot>) -> Result<()> {
 }
 
 async fn free_name(
-    context: &Context<'_>,
-    kind: Kind,
+    context: &RequestContext<'_>,
+    kind: ErrorResourceKind,
     parameter: &str,
     name: &str,
 ) -> Result<String> {
-    let id = check::name(parameter, name)?;
+    let id = validation::name(parameter, name)?;
     if id.len() > SNAPSHOT_NAME_CHARS_MAX {
         return invalid(format!(
             "The parameter {parameter} is longer than {SNAPSHOT_NAME_CHARS_MAX} characters."

@@ -1,11 +1,11 @@
 //! Cache clusters.
 
-use super::world::{CLUSTER, GROUP, World};
-use crate::model::{CacheKind, MemberNumber, Order, ShardNumber, Status};
+use super::fixture::{ApiFixture, CLUSTER, GROUP};
+use crate::model::{CacheKind, CacheOperation, CacheStatus, MemberNumber, ShardNumber};
 
 #[tokio::test]
 async fn a_memcached_cluster_has_nodes_and_a_configuration_endpoint() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world
         .ok(&format!(
             "{CLUSTER}mem&Engine=memcached&NumCacheNodes=3&AZMode=cross-az"
@@ -40,7 +40,7 @@ async fn a_memcached_cluster_has_nodes_and_a_configuration_endpoint() {
 
 #[tokio::test]
 async fn nodes_are_added_removed_and_rebooted() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world
         .ok(&format!("{CLUSTER}mem&Engine=memcached&NumCacheNodes=2"))
         .await;
@@ -73,12 +73,12 @@ async fn nodes_are_added_removed_and_rebooted() {
     assert_eq!(cache.topology.shards[&ShardNumber(1)].members.len(), 3);
     assert_eq!(
         (cache.status, cache.settings.replicas),
-        (Status::Modifying, 2)
+        (CacheStatus::Modifying, 2)
     );
     world.settle("mem").await;
     let remove = "&NumCacheNodes=2&CacheNodeIdsToRemove.CacheNodeId.1=0001&ApplyImmediately=true";
     world.ok(&format!("{modify}{remove}")).await;
-    let order = Order::Remove(ShardNumber(1), vec![MemberNumber(1)]);
+    let order = CacheOperation::Remove(ShardNumber(1), vec![MemberNumber(1)]);
     assert_eq!(world.cache("mem").await.orders, [order]);
     world.settle("mem").await;
     let reboot = "Action=RebootCacheCluster&CacheClusterId=mem&CacheNodeIdsToReboot.CacheNodeId.1=";
@@ -94,7 +94,7 @@ async fn nodes_are_added_removed_and_rebooted() {
 
 #[tokio::test]
 async fn a_lone_node_is_reached_by_one_endpoint() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.ok(&format!("{CLUSTER}one&Engine=redis")).await;
     world.settle("one").await;
     assert_eq!(world.endpoints().await.len(), 1);
@@ -117,7 +117,7 @@ async fn a_lone_node_is_reached_by_one_endpoint() {
 
 #[tokio::test]
 async fn a_cluster_can_be_a_further_replica_with_a_name_of_its_own() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.group("shop").await;
     let create = "Action=CreateCacheCluster&ReplicationGroupId=shop&CacheClusterId=extra&PreferredAvailabilityZone=us-east-1b";
     let answer = world.ok(create).await;
@@ -171,7 +171,7 @@ async fn a_cluster_can_be_a_further_replica_with_a_name_of_its_own() {
 
 #[tokio::test]
 async fn bad_clusters_are_refused() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     for (more, code, words) in [
         ("a", "InvalidParameterValue", "Engine"),
         (
@@ -233,7 +233,7 @@ async fn bad_clusters_are_refused() {
 
 #[tokio::test]
 async fn long_lists_come_in_pages() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     for n in 0..25 {
         world
             .ok(&format!("{CLUSTER}c{n:02}&Engine=memcached"))
@@ -259,7 +259,7 @@ async fn long_lists_come_in_pages() {
 
 #[tokio::test]
 async fn node_types_go_up_and_down() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.group("shop").await;
     let answer = world
         .ok("Action=ListAllowedNodeTypeModifications&ReplicationGroupId=shop")
@@ -277,16 +277,16 @@ async fn node_types_go_up_and_down() {
 
 #[tokio::test]
 async fn a_primary_hands_over_before_it_is_rebooted() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.group("shop").await;
     let reboot = |member: &str| {
         format!(
             "Action=RebootCacheCluster&CacheClusterId=shop-{member}&CacheNodeIdsToReboot.CacheNodeId.1=0001"
         )
     };
-    let restart = |member| Order::Reboot(ShardNumber(1), vec![MemberNumber(member)]);
+    let restart = |member| CacheOperation::Reboot(ShardNumber(1), vec![MemberNumber(member)]);
     world.ok(&reboot("001")).await;
-    let lead = Order::MakePrimary(ShardNumber(1), MemberNumber(2));
+    let lead = CacheOperation::MakePrimary(ShardNumber(1), MemberNumber(2));
     assert_eq!(world.cache("shop").await.orders, [lead, restart(1)]);
     world.change("shop", |cache| cache.orders.clear()).await;
     world.settle("shop").await;

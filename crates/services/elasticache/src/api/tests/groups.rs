@@ -3,7 +3,7 @@
 use quorate_base::UnixMillis;
 use quorate_control::Txn;
 
-use super::world::{GROUP, World};
+use super::fixture::{ApiFixture, GROUP};
 use crate::model::{Event, EventSource};
 
 const CREATE: &str = "Action=CreateCacheParameterGroup&CacheParameterGroupName=Mine&CacheParameterGroupFamily=redis7&Description=d";
@@ -18,7 +18,7 @@ fn set(name: &str, value: &str) -> String {
 
 #[tokio::test]
 async fn parameters_come_back_as_they_were_set() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.ok(CREATE).await;
     world
         .refuses(CREATE, "CacheParameterGroupAlreadyExists", "mine")
@@ -69,7 +69,7 @@ async fn parameters_come_back_as_they_were_set() {
 
 #[tokio::test]
 async fn groups_in_use_stay() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.ok(CREATE).await;
     let subnets = "Action=CreateCacheSubnetGroup&CacheSubnetGroupName=net&CacheSubnetGroupDescription=d&SubnetIds.SubnetIdentifier.1=subnet-1";
     let answer = world.ok(subnets).await;
@@ -106,7 +106,7 @@ async fn groups_in_use_stay() {
 
 #[tokio::test]
 async fn tags_hang_on_every_resource() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.group("shop").await;
     world.ok(CREATE).await;
     for resource in [
@@ -131,7 +131,7 @@ async fn tags_hang_on_every_resource() {
 
 #[tokio::test]
 async fn versions_are_those_that_hosts_have() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let answer = world
         .ok("Action=DescribeCacheEngineVersions&Engine=redis")
         .await;
@@ -163,7 +163,7 @@ async fn versions_are_those_that_hosts_have() {
 
 #[tokio::test]
 async fn events_are_found_by_source_and_time() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let now = UnixMillis::now();
     for (id, at, source_id) in [
         ("a", now, "shop"),
@@ -200,7 +200,7 @@ async fn events_are_found_by_source_and_time() {
 
 #[tokio::test]
 async fn groups_that_nobody_uses_go() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.ok(CREATE).await;
     world
         .ok("Action=DeleteCacheParameterGroup&CacheParameterGroupName=mine")

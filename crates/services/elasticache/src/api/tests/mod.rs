@@ -1,10 +1,10 @@
 //! Tests of the API against a catalog in memory.
 
-mod access;
 mod clusters;
+pub(crate) mod fixture;
 mod groups;
-mod recorded;
 mod replication_groups;
 mod serverless;
 mod snapshots;
-pub(crate) mod world;
+mod stored_options;
+mod users;

@@ -2,12 +2,14 @@
 
 mod refusals;
 
-use super::world::{GROUP, World};
-use crate::model::{Auth, Desired, Engine, MemberNumber, Order, ShardNumber, Status};
+use super::fixture::{ApiFixture, GROUP};
+use crate::model::{
+    CacheEngine, CacheOperation, CacheStatus, ClientAuth, DesiredState, MemberNumber, ShardNumber,
+};
 
 #[tokio::test]
 async fn creation_writes_members_and_endpoints_together() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let more = "&NumCacheClusters=3&AutomaticFailoverEnabled=true&MultiAZEnabled=true&Tags.Tag.1.Key=a&Tags.Tag.1.Value=b";
     let answer = world.ok(&format!("{GROUP}Shop{more}")).await;
     assert_eq!(answer.text("ReplicationGroup/Status"), Some("creating"));
@@ -51,7 +53,7 @@ async fn creation_writes_members_and_endpoints_together() {
 
 #[tokio::test]
 async fn an_available_group_says_all_that_clients_read() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.group("shop").await;
     let answer = world
         .ok("Action=DescribeReplicationGroups&ReplicationGroupId=Shop")
@@ -91,7 +93,7 @@ async fn an_available_group_says_all_that_clients_read() {
 
 #[tokio::test]
 async fn replicas_come_with_ports_and_go_by_orders() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.group("shop").await;
     let increase = "Action=IncreaseReplicaCount&ReplicationGroupId=shop&ApplyImmediately=true&NewReplicaCount=";
     let decrease = "Action=DecreaseReplicaCount&ReplicationGroupId=shop&ApplyImmediately=true&NewReplicaCount=";
@@ -134,7 +136,10 @@ async fn replicas_come_with_ports_and_go_by_orders() {
     world.ok(&format!("{decrease}1")).await;
     let cache = world.cache("shop").await;
     let going = vec![MemberNumber(3), MemberNumber(4)];
-    assert_eq!(cache.orders, [Order::Remove(ShardNumber(1), going)]);
+    assert_eq!(
+        cache.orders,
+        [CacheOperation::Remove(ShardNumber(1), going)]
+    );
     assert_eq!(cache.settings.replicas, 1);
     let gone = world
         .ok("Action=DescribeCacheClusters&CacheClusterId=shop-004")
@@ -147,7 +152,7 @@ async fn replicas_come_with_ports_and_go_by_orders() {
 
 #[tokio::test]
 async fn a_test_of_failover_needs_failover() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.group("shop").await;
     world.ok(&format!("{GROUP}plain")).await;
     world.settle("plain").await;
@@ -169,13 +174,13 @@ async fn a_test_of_failover_needs_failover() {
     world.ok(&format!("{test}shop")).await;
     assert_eq!(
         world.cache("shop").await.orders,
-        [Order::TestFailover(ShardNumber(1))]
+        [CacheOperation::TestFailover(ShardNumber(1))]
     );
 }
 
 #[tokio::test]
 async fn modifications_take_effect_or_wait() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world
         .ok(&format!("{GROUP}shop&NumCacheClusters=2&EngineVersion=6.x"))
         .await;
@@ -191,7 +196,7 @@ async fn modifications_take_effect_or_wait() {
         .await;
     let cache = world.cache("shop").await;
     assert_eq!(cache.pending.node_type.as_deref(), Some("cache.m6g.large"));
-    assert!(!cache.pending.apply_now && cache.status == Status::Available);
+    assert!(!cache.pending.apply_now && cache.status == CacheStatus::Available);
     assert_eq!(cache.settings.snapshot_retention_days, 3);
     let more = "&EngineVersion=7.0&AutomaticFailoverEnabled=true&ApplyImmediately=true&CacheNodeType=cache.t3.micro";
     let answer = world.ok(&format!("{modify}{more}")).await;
@@ -208,18 +213,18 @@ async fn modifications_take_effect_or_wait() {
     world
         .ok(&format!("{modify}&PrimaryClusterId=shop-002"))
         .await;
-    let order = Order::MakePrimary(ShardNumber(1), MemberNumber(2));
+    let order = CacheOperation::MakePrimary(ShardNumber(1), MemberNumber(2));
     assert_eq!(world.cache("shop").await.orders, [order]);
 }
 
 #[tokio::test]
 async fn redis_becomes_valkey_and_nothing_else_does() {
     let engines = [
-        (Engine::Redis, "7.0.15"),
-        (Engine::Valkey, "7.2.8"),
-        (Engine::Valkey, "8.0.1"),
+        (CacheEngine::Redis, "7.0.15"),
+        (CacheEngine::Valkey, "7.2.8"),
+        (CacheEngine::Valkey, "8.0.1"),
     ];
-    let world = World::with(&engines, true, true).await;
+    let world = ApiFixture::with(&engines, true, true).await;
     world.group("shop").await;
     let modify = "Action=ModifyReplicationGroup&ReplicationGroupId=shop";
     let waiting = async |more: &str| {
@@ -231,7 +236,7 @@ async fn redis_becomes_valkey_and_nothing_else_does() {
     };
     let valkey = |version: &str, group: &str| {
         let version = Some(version.to_owned());
-        (Some(Engine::Valkey), version, group.to_owned())
+        (Some(CacheEngine::Valkey), version, group.to_owned())
     };
     let reply = waiting("&Engine=valkey").await;
     assert_eq!(reply, valkey("8.0.1", "default.valkey8"));
@@ -247,7 +252,7 @@ async fn redis_becomes_valkey_and_nothing_else_does() {
         .refuses(&memcached, "InvalidParameterCombination", "only redis")
         .await;
     world
-        .change("shop", |cache| cache.settings.engine = Engine::Valkey)
+        .change("shop", |cache| cache.settings.engine = CacheEngine::Valkey)
         .await;
     let back = format!("{modify}&Engine=redis");
     world
@@ -257,13 +262,13 @@ async fn redis_becomes_valkey_and_nothing_else_does() {
 
 #[tokio::test]
 async fn tokens_are_set_and_rotated() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let more = "&TransitEncryptionEnabled=true&AuthToken=first-token-0123456";
     world.ok(&format!("{GROUP}shop{more}")).await;
     world.settle("shop").await;
     let modify = "Action=ModifyReplicationGroup&ReplicationGroupId=shop&ApplyImmediately=true";
-    let count = |auth: &Auth| match auth {
-        Auth::Token { accepted, .. } => accepted.len(),
+    let count = |auth: &ClientAuth| match auth {
+        ClientAuth::Token { accepted, .. } => accepted.len(),
         _ => 0,
     };
     for (more, tokens) in [
@@ -286,7 +291,7 @@ async fn tokens_are_set_and_rotated() {
 
 #[tokio::test]
 async fn after_deletion_the_next_answer_says_deleting() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.group("shop").await;
     let delete = "Action=DeleteReplicationGroup&ReplicationGroupId=shop";
     world
@@ -305,7 +310,7 @@ async fn after_deletion_the_next_answer_says_deleting() {
     assert_eq!(answer.text("ReplicationGroup/Status"), Some("deleting"));
     let desired = world.cache("shop").await.desired;
     let final_snapshot = Some(String::from("last"));
-    assert_eq!(desired, Desired::Deleted { final_snapshot });
+    assert_eq!(desired, DesiredState::Deleted { final_snapshot });
     let snapshot = world.ok("Action=DescribeSnapshots&SnapshotName=last").await;
     assert_eq!(snapshot.text("Snapshot/SnapshotStatus"), Some("creating"));
     world
@@ -319,7 +324,7 @@ async fn after_deletion_the_next_answer_says_deleting() {
 
 #[tokio::test]
 async fn cluster_mode_has_shards_with_slots() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let answer = world
         .ok(&format!(
             "{GROUP}big&NumNodeGroups=3&ReplicasPerNodeGroup=1"
@@ -364,13 +369,13 @@ async fn cluster_mode_has_shards_with_slots() {
             "{reshard}3&NodeGroupsToRemove.NodeGroupToRemove.1=0002"
         ))
         .await;
-    let order = Order::RemoveShards(vec![ShardNumber(2)]);
+    let order = CacheOperation::RemoveShards(vec![ShardNumber(2)]);
     assert_eq!(world.cache("big").await.orders, [order]);
 }
 
 #[tokio::test]
 async fn the_version_of_aws_is_reported_where_another_one_stands_for_it() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world
         .ok(&format!("{GROUP}shop&NumCacheClusters=2&EngineVersion=7.0"))
         .await;

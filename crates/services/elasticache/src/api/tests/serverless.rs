@@ -1,7 +1,7 @@
 //! Tests of the API for serverless caches: invalid input, and their separation from node-based caches.
 
-use super::world::{GROUP, World};
-use crate::model::{Host, ShardNumber, Snapshot, SnapshotStatus};
+use super::fixture::{ApiFixture, GROUP};
+use crate::model::{HostEngineList, ShardNumber, Snapshot, SnapshotStatus};
 
 const CREATE: &str = "Action=CreateServerlessCache&Engine=redis&ServerlessCacheName=";
 const MODIFY: &str = "Action=ModifyServerlessCache&ServerlessCacheName=shop";
@@ -10,8 +10,8 @@ const ECPUS: &str = "&CacheUsageLimits.ECPUPerSecond";
 const VALUE: &str = "InvalidParameterValue";
 const COMBINATION: &str = "InvalidParameterCombination";
 
-async fn with_shop() -> World {
-    let world = World::new().await;
+async fn with_shop() -> ApiFixture {
+    let world = ApiFixture::new().await;
     world.ok(&format!("{CREATE}Shop")).await;
     world
         .refuses(MODIFY, "InvalidServerlessCacheStateFault", "creating")
@@ -200,8 +200,8 @@ async fn a_snapshot_is_restored_only_where_it_fits() {
 
 #[tokio::test]
 async fn a_node_of_an_earlier_version_prevents_creation() {
-    let world = World::new().await;
-    let earlier = |host: &mut Host| host.memory_bytes.take().is_some();
+    let world = ApiFixture::new().await;
+    let earlier = |host: &mut HostEngineList| host.memory_bytes.take().is_some();
     world.catalog.update("us-east-1b-1", earlier).await.unwrap();
     world
         .refuses(&format!("{CREATE}shop"), COMBINATION, "Upgrade all nodes")

@@ -1,11 +1,11 @@
 //! Snapshots.
 
-use super::world::{CLUSTER, GROUP, World};
-use crate::model::{Order, Snapshot, SnapshotStatus, Status};
+use super::fixture::{ApiFixture, CLUSTER, GROUP};
+use crate::model::{CacheOperation, CacheStatus, Snapshot, SnapshotStatus};
 
 const CREATE: &str = "Action=CreateSnapshot&SnapshotName=S1";
 
-async fn available(world: &World, id: &str) {
+async fn available(world: &ApiFixture, id: &str) {
     let change = |snapshot: &mut Snapshot| {
         snapshot.status = SnapshotStatus::Available;
         true
@@ -15,16 +15,19 @@ async fn available(world: &World, id: &str) {
 
 #[tokio::test]
 async fn a_snapshot_is_ordered_copied_restored_and_deleted() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.group("shop").await;
     world
         .refuses(CREATE, "InvalidParameterCombination", "either")
         .await;
     world.ok(&format!("{CREATE}&ReplicationGroupId=shop")).await;
     let cache = world.cache("shop").await;
-    assert_eq!(cache.status, Status::Snapshotting);
+    assert_eq!(cache.status, CacheStatus::Snapshotting);
     let name = String::from("s1");
-    assert_eq!(cache.orders, [Order::Snapshot { name, member: None }]);
+    assert_eq!(
+        cache.orders,
+        [CacheOperation::Snapshot { name, member: None }]
+    );
     world.settle("shop").await;
     let again = format!("{CREATE}&ReplicationGroupId=shop");
     world
@@ -67,7 +70,7 @@ async fn a_snapshot_is_ordered_copied_restored_and_deleted() {
 
 #[tokio::test]
 async fn tags_go_on_from_caches_to_snapshots_and_back() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let tag = |key: &str, value: &str| format!("&Tags.Tag.1.Key={key}&Tags.Tag.1.Value={value}");
     world
         .ok(&format!("{GROUP}shop{}", tag("team", "books")))
@@ -96,7 +99,7 @@ async fn tags_go_on_from_caches_to_snapshots_and_back() {
 
 #[tokio::test]
 async fn a_members_snapshot_names_the_member_and_its_zone_at_once() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.group("shop").await;
     let placed = |cache: &mut crate::model::Cache| {
         let shards = cache.topology.shards.values_mut();
@@ -114,7 +117,7 @@ async fn a_members_snapshot_names_the_member_and_its_zone_at_once() {
 
 #[tokio::test]
 async fn a_groups_snapshot_is_found_by_the_member_that_had_it() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.group("shop").await;
     world.ok(&format!("{CREATE}&ReplicationGroupId=shop")).await;
     let change = |snapshot: &mut Snapshot| {
@@ -137,7 +140,7 @@ async fn a_groups_snapshot_is_found_by_the_member_that_had_it() {
 
 #[tokio::test]
 async fn memcached_has_no_snapshots() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.ok(&format!("{CLUSTER}mem&Engine=memcached")).await;
     world.settle("mem").await;
     let snapshot = format!("{CREATE}&CacheClusterId=mem");

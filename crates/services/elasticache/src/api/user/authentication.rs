@@ -1,13 +1,13 @@
 //! How a user proves who it is: passwords, IAM tokens, or nothing.
 
-use crate::api::engines::Engines;
-use crate::api::{Context, Result, check, invalid, refused};
+use crate::api::engines::AvailableEngines;
+use crate::api::{RequestContext, Result, invalid, refused, validation};
 use crate::model::{TokenHash, User};
 
 const PASSWORDS_MAX: usize = 2;
 
 /// Gives a user the authentication that a request asks for. Returns false if the request specifies none.
-pub(super) async fn apply(context: &Context<'_>, id: &str, user: &mut User) -> Result<bool> {
+pub(super) async fn apply(context: &RequestContext<'_>, id: &str, user: &mut User) -> Result<bool> {
     let Some(passwords) = read(context)? else {
         return Ok(false);
     };
@@ -16,7 +16,7 @@ pub(super) async fn apply(context: &Context<'_>, id: &str, user: &mut User) -> R
         if user.name != id {
             return refused("User Id and User name must be same for authentication type: iam");
         }
-        Engines::read(context).await?.check_fronts()?;
+        AvailableEngines::read(context).await?.check_fronts()?;
     }
     user.no_password = passwords.is_empty() && !user.by_iam;
     user.passwords = passwords;
@@ -24,7 +24,7 @@ pub(super) async fn apply(context: &Context<'_>, id: &str, user: &mut User) -> R
 }
 
 /// The request's passwords for a user: an empty list for no password, and `None` if it does not specify any.
-fn read(context: &Context<'_>) -> Result<Option<Vec<TokenHash>>> {
+fn read(context: &RequestContext<'_>) -> Result<Option<Vec<TokenHash>>> {
     let params = &context.params;
     let direct = context.params.texts("Passwords", "member");
     let by_mode = context
@@ -64,7 +64,7 @@ fn read(context: &Context<'_>) -> Result<Option<Vec<TokenHash>>> {
     }
     let hashes: Result<Vec<TokenHash>> = passwords
         .iter()
-        .map(|password| check::secret("Passwords", password))
+        .map(|password| validation::secret("Passwords", password))
         .collect();
     let hashes = hashes?;
     if hashes.len() == PASSWORDS_MAX && hashes[0] == hashes[1] {

@@ -2,27 +2,28 @@
 
 use std::collections::BTreeSet;
 
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_wire::page::PageRequest;
 use quorate_wire::tags::read_tags;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::api::cache::Caches;
-use crate::api::user::progress;
+use crate::api::cache::CacheInventory;
+use crate::api::user::status;
 use crate::api::user::users::{DEFAULT_USER, default_user, minimum_version, status_word};
 use crate::api::{
-    Context, ElastiCacheError, Kind, Reply, Result, check, engines, invalid, refused,
+    ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, engines, invalid, refused,
+    validation,
 };
-use crate::model::{Auth, Cache, Engine, User, UserGroup, UserStatus};
+use crate::model::{Cache, CacheEngine, ClientAuth, User, UserGroup, UserStatus};
 
 const USERS_MAX: usize = 100;
 
 /// `CreateUserGroup`.
-pub(crate) async fn create_group(context: &Context<'_>) -> Reply {
+pub(crate) async fn create_group(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let id = check::name("UserGroupId", params.required("UserGroupId")?)?;
+    let id = validation::name("UserGroupId", params.required("UserGroupId")?)?;
     let engine = engines::engine(params.required("Engine")?)?;
-    if engine == Engine::Memcached {
+    if engine == CacheEngine::Memcached {
         return invalid(
             "The engine of a user group must be redis or valkey: memcached has no user groups.",
         );
@@ -35,7 +36,10 @@ pub(crate) async fn create_group(context: &Context<'_>) -> Reply {
     };
     retry(|| async {
         if context.read::<UserGroup>(&id).await?.is_some() {
-            return Err(ElastiCacheError::AlreadyExists(Kind::UserGroup, id.clone()));
+            return Err(ElastiCacheError::AlreadyExists(
+                ErrorResourceKind::UserGroup,
+                id.clone(),
+            ));
         }
         let txn = hold_users(context, &group).await?.insert(&id, &group);
         context.commit(txn).await?;
@@ -46,23 +50,23 @@ pub(crate) async fn create_group(context: &Context<'_>) -> Reply {
 }
 
 /// `DescribeUserGroups`.
-pub(crate) async fn describe_groups(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe_groups(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
     let groups = match context.params.text("UserGroupId") {
         Some(name) => vec![find_group(context, name).await?],
         None => context.list().await?,
     };
-    let caches = Caches::read(context).await?;
+    let caches = CacheInventory::read(context).await?;
     let page = page.cut(groups, |group| group.id.clone());
     Ok(page.into_result("UserGroups", |mut group| {
-        group.record.status = progress::status_at(&caches, &[&group.id], group.revision);
+        group.record.status = status::status_at(&caches, &[&group.id], group.revision);
         let users = users_of(&caches, &group.id);
-        Element::new("member").with_all(fields(context, &group.id, &group.record, &users))
+        XmlElement::new("member").with_all(fields(context, &group.id, &group.record, &users))
     }))
 }
 
 /// `ModifyUserGroup`.
-pub(crate) async fn modify_group(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify_group(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let add = lower(context.params.list("UserIdsToAdd", "member"));
     let remove = lower(context.params.list("UserIdsToRemove", "member"));
@@ -74,7 +78,10 @@ pub(crate) async fn modify_group(context: &Context<'_>) -> Reply {
         let mut group = stored.record.clone();
         for user in &remove {
             if !group.users.contains(user) {
-                return Err(ElastiCacheError::NotFound(Kind::User, user.clone()));
+                return Err(ElastiCacheError::NotFound(
+                    ErrorResourceKind::User,
+                    user.clone(),
+                ));
             }
             group.users.retain(|member| member != user);
         }
@@ -95,20 +102,20 @@ pub(crate) async fn modify_group(context: &Context<'_>) -> Reply {
         Ok((stored.id, group))
     })
     .await?;
-    let caches = Caches::read(context).await?;
-    group.status = progress::status_after_change(&caches, &[&id]);
+    let caches = CacheInventory::read(context).await?;
+    group.status = status::status_after_change(&caches, &[&id]);
     Ok(fields(context, &id, &group, &users_of(&caches, &id)))
 }
 
 /// `DeleteUserGroup`.
-pub(crate) async fn delete_group(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete_group(context: &RequestContext<'_>) -> Reply {
     let (id, mut group) = retry(|| async {
         let stored = find_group(context, context.params.required("UserGroupId")?).await?;
-        let caches = Caches::read(context).await?;
+        let caches = CacheInventory::read(context).await?;
         let users = users_of(&caches, &stored.id);
         if !users.is_empty() {
             return Err(ElastiCacheError::InvalidState(
-                Kind::UserGroup,
+                ErrorResourceKind::UserGroup,
                 format!(
                     "User group {} is in use by the cache(s) {}.",
                     stored.id,
@@ -125,13 +132,20 @@ pub(crate) async fn delete_group(context: &Context<'_>) -> Reply {
 }
 
 /// The group with this name.
-pub(crate) async fn find_group(context: &Context<'_>, name: &str) -> Result<Stored<UserGroup>> {
-    context.find(Kind::UserGroup, name).await
+pub(crate) async fn find_group(
+    context: &RequestContext<'_>,
+    name: &str,
+) -> Result<StoredRecord<UserGroup>> {
+    context.find(ErrorResourceKind::UserGroup, name).await
 }
 
 /// Rewrites a cache's user groups unchanged in the transaction, so that their concurrent deletion conflicts.
-pub(crate) async fn hold_groups(context: &Context<'_>, mut txn: Txn, auth: &Auth) -> Result<Txn> {
-    if let Auth::Users(groups) = auth {
+pub(crate) async fn hold_groups(
+    context: &RequestContext<'_>,
+    mut txn: Txn,
+    auth: &ClientAuth,
+) -> Result<Txn> {
+    if let ClientAuth::Users(groups) = auth {
         for name in groups {
             txn = txn.hold(&find_group(context, name).await?);
         }
@@ -140,7 +154,7 @@ pub(crate) async fn hold_groups(context: &Context<'_>, mut txn: Txn, auth: &Auth
 }
 
 /// Validates a group's users, and rewrites them unchanged so that their concurrent deletion conflicts.
-async fn hold_users(context: &Context<'_>, group: &UserGroup) -> Result<Txn> {
+async fn hold_users(context: &RequestContext<'_>, group: &UserGroup) -> Result<Txn> {
     if group.users.len() > USERS_MAX {
         return invalid(format!("A user group has at most {USERS_MAX} users."));
     }
@@ -150,7 +164,7 @@ async fn hold_users(context: &Context<'_>, group: &UserGroup) -> Result<Txn> {
         let name = if id == DEFAULT_USER {
             default_user().name
         } else {
-            let user: Stored<User> = context.find(Kind::User, id).await?;
+            let user: StoredRecord<User> = context.find(ErrorResourceKind::User, id).await?;
             txn = txn.hold(&user);
             user.record.name
         };
@@ -160,7 +174,7 @@ async fn hold_users(context: &Context<'_>, group: &UserGroup) -> Result<Txn> {
             )));
         }
     }
-    if group.engine == Engine::Redis && !names.contains(DEFAULT_USER) {
+    if group.engine == CacheEngine::Redis && !names.contains(DEFAULT_USER) {
         return Err(ElastiCacheError::DefaultUserRequired);
     }
     Ok(txn)
@@ -171,18 +185,18 @@ fn lower(ids: Vec<&str>) -> Vec<String> {
 }
 
 /// The caches that use this user group.
-fn users_of<'c>(caches: &'c Caches, group: &str) -> Vec<&'c Stored<Cache>> {
-    let of = |auth: &Auth| matches!(auth, Auth::Users(groups) if groups.iter().any(|g| g == group));
+fn users_of<'c>(caches: &'c CacheInventory, group: &str) -> Vec<&'c StoredRecord<Cache>> {
+    let of = |auth: &ClientAuth| matches!(auth, ClientAuth::Users(groups) if groups.iter().any(|g| g == group));
     let caches = caches.all().filter(|cache| of(&cache.record.settings.auth));
     caches.collect()
 }
 
 fn fields(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     id: &str,
     group: &UserGroup,
-    caches: &[&Stored<Cache>],
-) -> Vec<Element> {
+    caches: &[&StoredRecord<Cache>],
+) -> Vec<XmlElement> {
     let ids = |serverless| {
         caches
             .iter()
@@ -190,13 +204,13 @@ fn fields(
             .map(|cache| &cache.id)
     };
     vec![
-        Element::text("UserGroupId", id),
-        Element::text("Status", status_word(group.status)),
-        Element::text("Engine", group.engine),
-        Element::texts("UserIds", "member", &group.users),
-        Element::text("MinimumEngineVersion", minimum_version(group.engine)),
-        Element::texts("ReplicationGroups", "member", ids(false)),
-        Element::texts("ServerlessCaches", "member", ids(true)),
-        Element::text("ARN", context.arn("usergroup", id)),
+        XmlElement::text("UserGroupId", id),
+        XmlElement::text("Status", status_word(group.status)),
+        XmlElement::text("Engine", group.engine),
+        XmlElement::texts("UserIds", "member", &group.users),
+        XmlElement::text("MinimumEngineVersion", minimum_version(group.engine)),
+        XmlElement::texts("ReplicationGroups", "member", ids(false)),
+        XmlElement::texts("ServerlessCaches", "member", ids(true)),
+        XmlElement::text("ARN", context.arn("usergroup", id)),
     ]
 }

@@ -3,7 +3,7 @@
 mod access_string;
 mod authentication;
 mod groups;
-mod progress;
+mod status;
 mod users;
 
 pub(crate) use groups::{

@@ -1,16 +1,17 @@
 //! `CreateUser`, `DescribeUsers`, `ModifyUser`, `DeleteUser`.
 
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_wire::page::PageRequest;
 use quorate_wire::tags::read_tags;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::api::cache::Caches;
-use crate::api::user::{access_string, authentication, progress};
+use crate::api::cache::CacheInventory;
+use crate::api::user::{access_string, authentication, status};
 use crate::api::{
-    Context, ElastiCacheError, Kind, Reply, Result, check, engines, invalid, refused,
+    ElastiCacheError, ErrorResourceKind, Reply, RequestContext, Result, engines, invalid, refused,
+    validation,
 };
-use crate::model::{Engine, User, UserGroup, UserStatus};
+use crate::model::{CacheEngine, User, UserGroup, UserStatus};
 
 /// The name of the built-in user, which always exists and cannot be modified.
 pub(super) const DEFAULT_USER: &str = "default";
@@ -19,11 +20,11 @@ const NAME_CHARS_MAX: usize = 120;
 const RESERVED_NAMES: [&str; 4] = ["quorate", "replica", "sentinel", "client"];
 
 /// `CreateUser`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
-    let id = check::name("UserId", params.required("UserId")?)?;
+    let id = validation::name("UserId", params.required("UserId")?)?;
     let engine = engines::engine(params.required("Engine")?)?;
-    if engine == Engine::Memcached {
+    if engine == CacheEngine::Memcached {
         return invalid("The engine of a user must be redis or valkey: memcached has no users.");
     }
     let mut user = User {
@@ -40,22 +41,22 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
         return refused("Input validation failed: give Passwords, or NoPasswordRequired as true.");
     }
     if id == DEFAULT_USER {
-        return Err(ElastiCacheError::AlreadyExists(Kind::User, id));
+        return Err(ElastiCacheError::AlreadyExists(ErrorResourceKind::User, id));
     }
-    context.insert(&id, &user, Kind::User).await?;
+    context.insert(&id, &user, ErrorResourceKind::User).await?;
     Ok(fields(context, &id, &user, &[]))
 }
 
 /// `DescribeUsers`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
-    let groups: Vec<Stored<UserGroup>> = context.list().await?;
-    let users: Vec<Stored<User>> = context.list().await?;
-    let caches = Caches::read(context).await?;
+    let groups: Vec<StoredRecord<UserGroup>> = context.list().await?;
+    let users: Vec<StoredRecord<User>> = context.list().await?;
+    let caches = CacheInventory::read(context).await?;
     let users = users.into_iter().map(|mut stored| {
         let own = groups_of(&groups, &stored.id);
-        stored.record.status = progress::status_at(&caches, &own, stored.revision);
+        stored.record.status = status::status_at(&caches, &own, stored.revision);
         (stored.id, stored.record)
     });
     let mut users: Vec<(String, User)> = users.collect();
@@ -63,7 +64,10 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     if let Some(requested) = params.text("UserId") {
         users.retain(|(id, _)| id.eq_ignore_ascii_case(requested));
         if users.is_empty() {
-            return Err(ElastiCacheError::NotFound(Kind::User, requested.to_owned()));
+            return Err(ElastiCacheError::NotFound(
+                ErrorResourceKind::User,
+                requested.to_owned(),
+            ));
         }
     }
     if let Some(requested) = params.text("Engine") {
@@ -89,12 +93,12 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     let page = page.cut(users, |(id, _)| id.clone());
     Ok(page.into_result("Users", |(id, user)| {
         let groups = groups_of(&groups, &id);
-        Element::new("member").with_all(fields(context, &id, &user, &groups))
+        XmlElement::new("member").with_all(fields(context, &id, &user, &groups))
     }))
 }
 
 /// `ModifyUser`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let replaced = params.text("AccessString");
     let appended = params.text("AppendAccessString");
@@ -118,20 +122,20 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         Ok::<_, ElastiCacheError>((stored.id, user))
     })
     .await?;
-    let groups: Vec<Stored<UserGroup>> = context.list().await?;
+    let groups: Vec<StoredRecord<UserGroup>> = context.list().await?;
     let groups = groups_of(&groups, &id);
-    user.status = progress::status_after_change(&Caches::read(context).await?, &groups);
+    user.status = status::status_after_change(&CacheInventory::read(context).await?, &groups);
     Ok(fields(context, &id, &user, &groups))
 }
 
 /// `DeleteUser`: the user goes from its groups, too.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let (id, mut user) = retry(|| async {
         let stored = find(context, context.params.required("UserId")?).await?;
-        let groups: Vec<Stored<UserGroup>> = context.list().await?;
+        let groups: Vec<StoredRecord<UserGroup>> = context.list().await?;
         let mut txn = Txn::new().remove(&stored);
         for group in groups.iter().filter(|g| g.record.users.contains(&stored.id)) {
-            if stored.record.name == DEFAULT_USER && group.record.engine == Engine::Redis {
+            if stored.record.name == DEFAULT_USER && group.record.engine == CacheEngine::Redis {
                 return Err(ElastiCacheError::DefaultUserAssociated(format!(
                     "User {} is the default user of user group {}: give the group another one first.",
                     stored.id, group.id
@@ -150,7 +154,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 }
 
 /// Looks up an ElastiCache user to modify or delete. Refuses the built-in user `default`.
-async fn find(context: &Context<'_>, name: &str) -> Result<Stored<User>> {
+async fn find(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord<User>> {
     let id = name.to_ascii_lowercase();
     if id == DEFAULT_USER {
         return invalid(
@@ -158,14 +162,14 @@ async fn find(context: &Context<'_>, name: &str) -> Result<Stored<User>> {
              in the group in its place.",
         );
     }
-    context.find(Kind::User, name).await
+    context.find(ErrorResourceKind::User, name).await
 }
 
 /// The user that is always there: it may do everything, without a password.
 pub(super) fn default_user() -> User {
     User {
         name: DEFAULT_USER.to_owned(),
-        engine: Engine::Redis,
+        engine: CacheEngine::Redis,
         access_string: String::from("on ~* +@all"),
         passwords: Vec::new(),
         no_password: true,
@@ -186,13 +190,13 @@ fn user_name(text: &str) -> Result<String> {
     ))
 }
 
-fn groups_of<'g>(groups: &'g [Stored<UserGroup>], user: &str) -> Vec<&'g str> {
-    let of = |group: &&Stored<UserGroup>| group.record.users.iter().any(|id| id == user);
+fn groups_of<'g>(groups: &'g [StoredRecord<UserGroup>], user: &str) -> Vec<&'g str> {
+    let of = |group: &&StoredRecord<UserGroup>| group.record.users.iter().any(|id| id == user);
     let groups = groups.iter().filter(of);
     groups.map(|group| group.id.as_str()).collect()
 }
 
-fn fields(context: &Context<'_>, id: &str, user: &User, groups: &[&str]) -> Vec<Element> {
+fn fields(context: &RequestContext<'_>, id: &str, user: &User, groups: &[&str]) -> Vec<XmlElement> {
     let kind = if user.by_iam {
         "iam"
     } else if user.no_password {
@@ -201,28 +205,28 @@ fn fields(context: &Context<'_>, id: &str, user: &User, groups: &[&str]) -> Vec<
         "password"
     };
     let minimum = match user.engine {
-        Engine::Redis if user.by_iam => "7.0",
+        CacheEngine::Redis if user.by_iam => "7.0",
         engine => minimum_version(engine),
     };
     vec![
-        Element::text("UserId", id),
-        Element::text("UserName", &user.name),
-        Element::text("Status", status_word(user.status)),
-        Element::text("Engine", user.engine),
-        Element::text("MinimumEngineVersion", minimum),
-        Element::text("AccessString", &user.access_string),
-        Element::texts("UserGroupIds", "member", groups),
-        Element::new("Authentication")
+        XmlElement::text("UserId", id),
+        XmlElement::text("UserName", &user.name),
+        XmlElement::text("Status", status_word(user.status)),
+        XmlElement::text("Engine", user.engine),
+        XmlElement::text("MinimumEngineVersion", minimum),
+        XmlElement::text("AccessString", &user.access_string),
+        XmlElement::texts("UserGroupIds", "member", groups),
+        XmlElement::new("Authentication")
             .field("Type", kind)
             .field("PasswordCount", user.passwords.len()),
-        Element::text("ARN", context.arn("user", id)),
+        XmlElement::text("ARN", context.arn("user", id)),
     ]
 }
 
-pub(super) fn minimum_version(engine: Engine) -> &'static str {
+pub(super) fn minimum_version(engine: CacheEngine) -> &'static str {
     match engine {
-        Engine::Valkey => "7.2",
-        Engine::Redis | Engine::Memcached => "6.0",
+        CacheEngine::Valkey => "7.2",
+        CacheEngine::Redis | CacheEngine::Memcached => "6.0",
     }
 }
 

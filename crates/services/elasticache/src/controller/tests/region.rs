@@ -3,7 +3,7 @@
 use super::*;
 
 /// A test region whose cache servers are always in the state that the catalog wants, except on hosts that are down.
-pub(super) struct Region {
+pub(super) struct TestRegion {
     pub(super) catalog: Catalog,
     pub(super) away: BTreeMap<NodeId, Duration>,
     pub(super) down: Vec<MemberNumber>,
@@ -19,15 +19,15 @@ pub(super) fn node(letter: char) -> NodeId {
     format!("us-east-1{letter}-1").parse().unwrap()
 }
 
-impl Region {
-    pub(super) async fn new(cache: &Cache) -> Region {
+impl TestRegion {
+    pub(super) async fn new(cache: &Cache) -> TestRegion {
         let catalog = Catalog::in_memory();
         let engine = |engine| EngineVersion {
             engine,
             version: String::from("7.0.15"),
         };
-        let host = Host {
-            engines: vec![engine(Engine::Redis), engine(Engine::Memcached)],
+        let host = HostEngineList {
+            engines: vec![engine(CacheEngine::Redis), engine(CacheEngine::Memcached)],
             sentinel: true,
             hides_config: true,
             has_fronts: true,
@@ -38,11 +38,11 @@ impl Region {
             .iter()
             .fold(Txn::new(), |txn, node| txn.put(node.as_str(), &host));
         catalog.commit(txn.insert("c", cache)).await.unwrap();
-        Region::over(catalog)
+        TestRegion::over(catalog)
     }
 
-    pub(super) fn over(catalog: Catalog) -> Region {
-        Region {
+    pub(super) fn over(catalog: Catalog) -> TestRegion {
+        TestRegion {
             catalog,
             ahead_ms: 0,
             away: BTreeMap::new(),
@@ -52,7 +52,7 @@ impl Region {
         }
     }
 
-    pub(super) async fn cache(&self) -> Stored<Cache> {
+    pub(super) async fn cache(&self) -> StoredRecord<Cache> {
         self.catalog.read("c").await.unwrap().unwrap()
     }
 
@@ -66,7 +66,7 @@ impl Region {
             .unwrap();
     }
 
-    fn report(&self, cache: &Cache, number: MemberNumber, member: &Member) -> MemberReport {
+    fn report(&self, cache: &Cache, number: MemberNumber, member: &ShardMember) -> MemberReport {
         let leads = cache.topology.shards[&SHARD].primary == Some(number)
             || cache.kind == CacheKind::Memcached;
         MemberReport {
@@ -95,7 +95,7 @@ impl Region {
         }
     }
 
-    pub(super) fn sessions(&self, cache: &Cache) -> Sessions {
+    pub(super) fn sessions(&self, cache: &Cache) -> NodeSessions {
         let session = |node: NodeId| {
             let mut observed = BTreeMap::new();
             for (number, member) in &cache.topology.shards[&SHARD].members {
@@ -107,18 +107,18 @@ impl Region {
                     );
                 }
             }
-            let seen = Watched {
+            let seen = SentinelCacheView {
                 others: 2,
                 replicas: 5,
                 down: false,
             };
-            let watch = WatchReport {
+            let watch = SentinelReport {
                 caches: BTreeMap::from_iter((!self.headless).then(|| (String::from("c"), seen))),
             };
             let watch = serde_json::to_vec(&watch).unwrap();
             observed.insert(WATCH_KEY.to_owned(), watch.into());
             observed.retain(|_, _| !self.has_new_leader);
-            Session {
+            NodeSession {
                 alive: !self.away.contains_key(&node),
                 node,
                 ended_ms: None,
@@ -126,7 +126,7 @@ impl Region {
                 observed,
             }
         };
-        Sessions {
+        NodeSessions {
             leader: node('a'),
             term: 1,
             sessions: ['a', 'b', 'c'].map(node).into_iter().map(session).collect(),
@@ -143,8 +143,8 @@ impl Region {
         };
         let sessions = self.sessions(&stored.record);
         let view = self.catalog.view();
-        let roster = Roster::new(view, sessions, self.away.clone()).unwrap();
-        let mut world = World::poll(view, roster, &config).unwrap();
+        let roster = NodeRoster::new(view, sessions, self.away.clone()).unwrap();
+        let mut world = ControllerInputs::poll(view, roster, &config).unwrap();
         world.now.0 += self.ahead_ms;
         let plan = plan_cache(&world, &stored)?;
         self.catalog.commit(plan.txn).await.unwrap();

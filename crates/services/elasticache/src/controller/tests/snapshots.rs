@@ -3,8 +3,8 @@
 use super::*;
 
 /// A region whose cache is to have the snapshot `s` taken, on request or as its final snapshot.
-async fn with_snapshot(is_last: bool) -> Region {
-    let region = Region::new(&fixture::cache(2)).await;
+async fn with_snapshot(is_last: bool) -> TestRegion {
+    let region = TestRegion::new(&fixture::cache(2)).await;
     region.settle().await;
     let mut snapshot = fixture::snapshot(&region.cache().await.record);
     snapshot.created_at = UnixMillis::now();
@@ -14,11 +14,13 @@ async fn with_snapshot(is_last: bool) -> Region {
     let change = move |cache: &mut Cache| {
         if is_last {
             let final_snapshot = Some(name);
-            cache.status = Status::Deleting;
-            cache.desired = Desired::Deleted { final_snapshot };
+            cache.status = CacheStatus::Deleting;
+            cache.desired = DesiredState::Deleted { final_snapshot };
         } else {
-            cache.status = Status::Snapshotting;
-            cache.orders.push(Order::Snapshot { name, member: None });
+            cache.status = CacheStatus::Snapshotting;
+            cache
+                .orders
+                .push(CacheOperation::Snapshot { name, member: None });
         }
     };
     region.change(change).await;
@@ -27,7 +29,7 @@ async fn with_snapshot(is_last: bool) -> Region {
 }
 
 /// Records a snapshot attempt's result, as the agent that took it would.
-async fn note_taken(region: &Region, attempts_left: bool) {
+async fn note_taken(region: &TestRegion, attempts_left: bool) {
     let change = |snapshot: &mut Snapshot| {
         let taker = &snapshot.takers[&SHARD];
         assert_eq!(taker.member, Some(MemberNumber(2)), "a replica takes it");
@@ -36,7 +38,7 @@ async fn note_taken(region: &Region, attempts_left: bool) {
             snapshot.shards.push((SHARD, Vec::new(), object, 9));
             snapshot.takers.clear();
         } else {
-            let taker = Taker {
+            let taker = ShardSnapshotAttempt {
                 attempt: crate::decide::snapshot::ATTEMPTS_MAX,
                 ..taker.clone()
             };
@@ -53,7 +55,7 @@ async fn note_taken(region: &Region, attempts_left: bool) {
     region.step().await;
 }
 
-async fn snapshot_status(region: &Region) -> SnapshotStatus {
+async fn snapshot_status(region: &TestRegion) -> SnapshotStatus {
     let read = region.catalog.read::<Snapshot>("s").await.unwrap();
     read.unwrap().record.status
 }
@@ -65,14 +67,17 @@ async fn a_snapshot_is_taken_from_a_replica_and_ends_its_order() {
     region.settle().await;
     let cache = region.cache().await.record;
     assert_eq!(snapshot_status(&region).await, SnapshotStatus::Available);
-    assert_eq!((cache.status, cache.orders), (Status::Available, vec![]));
+    assert_eq!(
+        (cache.status, cache.orders),
+        (CacheStatus::Available, vec![])
+    );
 }
 
 #[tokio::test]
 async fn a_cache_goes_after_its_last_snapshot_and_stays_when_that_fails() {
     let region = with_snapshot(true).await;
     note_taken(&region, true).await;
-    let gone = Desired::Deleted {
+    let gone = DesiredState::Deleted {
         final_snapshot: None,
     };
     assert_eq!(region.cache().await.record.desired, gone);
@@ -81,10 +86,10 @@ async fn a_cache_goes_after_its_last_snapshot_and_stays_when_that_fails() {
     note_taken(&region, false).await;
     let cache = region.cache().await.record;
     assert_eq!(snapshot_status(&region).await, SnapshotStatus::Failed);
-    assert_eq!(cache.desired, Desired::Running);
-    assert_eq!(cache.status, Status::Available);
+    assert_eq!(cache.desired, DesiredState::Running);
+    assert_eq!(cache.status, CacheStatus::Available);
     let events = region.catalog.view().list::<Event>().unwrap();
-    let reported = |e: &Stored<Event>| {
+    let reported = |e: &StoredRecord<Event>| {
         e.record
             .message
             .ends_with("the disk is full. The cache is not deleted")

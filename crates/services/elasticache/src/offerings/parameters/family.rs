@@ -1,27 +1,27 @@
 //! Looks up the parameters of a cache parameter group family.
 
-use crate::model::Engine;
+use crate::model::CacheEngine;
 use crate::offerings::families::{engine_of_family, version_key};
-use crate::offerings::parameters::{Parameter, memcached, redis};
+use crate::offerings::parameters::{ParameterDefinition, memcached, redis};
 
 /// The parameters of a family, in the order of their names. Empty for a family of no known engine.
 #[must_use]
-pub fn parameters_of(family: &str) -> Vec<&'static Parameter> {
+pub fn parameters_of(family: &str) -> Vec<&'static ParameterDefinition> {
     let Some(engine) = engine_of_family(family) else {
         return Vec::new();
     };
     let table = match engine {
-        Engine::Redis | Engine::Valkey => redis::PARAMETERS,
-        Engine::Memcached => memcached::PARAMETERS,
+        CacheEngine::Redis | CacheEngine::Valkey => redis::PARAMETERS,
+        CacheEngine::Memcached => memcached::PARAMETERS,
     };
     let newest = family
         .trim_start_matches(engine.as_str())
         .replace(".x", ".99");
     let newest = version_key(&format!("{newest}.99"));
-    let mut found: Vec<&Parameter> = table
+    let mut found: Vec<&ParameterDefinition> = table
         .iter()
         .filter(|parameter| version_key(parameter.since) <= newest)
-        .filter(|parameter| !parameter.is_valkeys || engine == Engine::Valkey)
+        .filter(|parameter| !parameter.is_valkeys || engine == CacheEngine::Valkey)
         .collect();
     found.sort_by_key(|parameter| parameter.name);
     found
@@ -29,7 +29,7 @@ pub fn parameters_of(family: &str) -> Vec<&'static Parameter> {
 
 /// The parameter of that name in a family.
 #[must_use]
-pub fn find_parameter(family: &str, name: &str) -> Option<&'static Parameter> {
+pub fn find_parameter(family: &str, name: &str) -> Option<&'static ParameterDefinition> {
     let mut all = parameters_of(family).into_iter();
     all.find(|parameter| parameter.name == name)
 }

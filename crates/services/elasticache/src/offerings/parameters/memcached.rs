@@ -2,12 +2,12 @@
 //!
 //! Names and bounds are those of the ElastiCache user guide; defaults are those of a modern Memcached.
 
-use super::Parameter;
+use super::ParameterDefinition;
 use super::ParameterKind::{Bit, Factor, Integer, Owned, Words};
-use super::parameter::at_start;
+use super::definition::at_start;
 
 #[rustfmt::skip]
-pub(super) const PARAMETERS: &[Parameter] = &[
+pub(super) const PARAMETERS: &[ParameterDefinition] = &[
     at_start("backlog_queue_limit", "1024", Integer(1024, 1024),
         "Length of the queue of connections that wait to be accepted.").fixed(),
     at_start("binding_protocol", "auto", Words(&["auto", "ascii"]), "The protocol that clients speak."),

@@ -2,9 +2,9 @@
 //!
 //! Names, defaults and bounds are those of the ElastiCache user guide, where it has them; descriptions are our own.
 
-use super::Parameter;
+use super::ParameterDefinition;
 use super::ParameterKind::{Blocked, Integer, Letters, Owned, Words, YesNo, ZeroOr};
-use super::parameter::{at_start, live};
+use super::definition::{at_start, live};
 
 const OF_AWS: &str = "only AWS's build of the engine has it";
 const NO_SEARCH: &str = "search is not offered";
@@ -20,7 +20,7 @@ const POLICIES: &[&str] = &[
 ];
 
 #[rustfmt::skip]
-pub(super) const PARAMETERS: &[Parameter] = &[
+pub(super) const PARAMETERS: &[ParameterDefinition] = &[
     live("acl-pubsub-default", "allchannels", Words(&["resetchannels", "allchannels"]),
         "The channels of a user whose access string names none.").since("7.0"),
     live("acllog-max-len", "128", Integer(1, 10_000), "Entries of the log of refused commands."),

@@ -1,9 +1,9 @@
 //! Model engines of one shard, reduced to which of them considers itself primary. Follows Redis's cluster specification.
 
-use quorate_engines::redis::{ClusterLead, ClusterNode, ClusterNodeId, SLOTS};
+use quorate_engines::redis::{ClusterNode, ClusterNodeId, ClusterPrimaryState, SLOTS};
 
 use crate::decide::fixture;
-use crate::simulated::data::{Data, MEMBERS, number};
+use crate::simulated::data::{MEMBERS, SimulatedEngineData, number};
 
 /// The number of 100 ms simulation steps without gossip after which an engine suspects another.
 const SILENCE_MAX: u64 = 15;
@@ -12,44 +12,44 @@ const REJOIN: u64 = 20;
 
 /// The latest cluster gossip that a simulated server has heard about another one.
 #[derive(Debug, Clone, Copy)]
-struct Heard {
+struct LastGossip {
     follows: Option<usize>,
     epoch: u64,
     at: u64,
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Server {
-    pub(super) data: Data,
+pub(super) struct SimulatedClusterServer {
+    pub(super) data: SimulatedEngineData,
     pub(super) epoch: u64,
     /// The simulated server that owns the shard's hash slots, as this server sees it.
     pub(super) owner: Option<usize>,
     serves_from: u64,
-    heard: [Heard; MEMBERS],
+    heard: [LastGossip; MEMBERS],
 }
 
 /// The simulated Redis Cluster servers, and the cluster bus between them.
 #[derive(Debug, Clone)]
-pub(super) struct Servers {
-    pub(super) all: Vec<Server>,
+pub(super) struct SimulatedRedisCluster {
+    pub(super) all: Vec<SimulatedClusterServer>,
 }
 
-impl Servers {
+impl SimulatedRedisCluster {
     /// Creates the engines, with the first as primary.
-    pub(super) fn new() -> Servers {
-        let heard = |member| Heard {
+    pub(super) fn new() -> SimulatedRedisCluster {
+        let heard = |member| LastGossip {
             follows: (member != 0).then_some(0),
             epoch: u64::from(member == 0),
             at: 0,
         };
-        let server = |member| Server {
-            data: Data::new((member != 0).then_some(0)),
+        let server = |member| SimulatedClusterServer {
+            data: SimulatedEngineData::new((member != 0).then_some(0)),
             epoch: u64::from(member == 0),
             owner: Some(0),
             serves_from: 0,
             heard: [0, 1, 2].map(heard),
         };
-        Servers {
+        SimulatedRedisCluster {
             all: (0..MEMBERS).map(server).collect(),
         }
     }
@@ -80,19 +80,20 @@ impl Servers {
 
     /// Exchanges gossip between all engines that can reach each other.
     pub(super) fn gossip(&mut self, reached: [bool; MEMBERS], now: u64) {
-        let there =
-            |servers: &[Server], member: usize| reached[member] && servers[member].data.runs;
+        let there = |servers: &[SimulatedClusterServer], member: usize| {
+            reached[member] && servers[member].data.runs
+        };
         for timeline_printer in 0..MEMBERS {
             for listener in 0..MEMBERS {
                 let both = there(&self.all, timeline_printer) && there(&self.all, listener);
                 if timeline_printer != listener && both {
-                    let Server { epoch, owner, .. } = self.all[timeline_printer];
-                    let reported = Heard {
+                    let SimulatedClusterServer { epoch, owner, .. } = self.all[timeline_printer];
+                    let reported = LastGossip {
                         follows: self.all[timeline_printer].data.follows,
                         epoch,
                         at: now,
                     };
-                    let newer = self.all[listener].hear(
+                    let newer = self.all[listener].apply_gossip(
                         listener,
                         timeline_printer,
                         reported,
@@ -101,10 +102,10 @@ impl Servers {
                     if let Some((owner, heard)) = newer {
                         // A server that claims slots is corrected if the receiver knows another owner at a newer epoch.
                         let at = self.all[timeline_printer].heard[owner].at;
-                        self.all[timeline_printer].hear(
+                        self.all[timeline_printer].apply_gossip(
                             timeline_printer,
                             owner,
-                            Heard { at, ..heard },
+                            LastGossip { at, ..heard },
                             true,
                         );
                     }
@@ -114,8 +115,8 @@ impl Servers {
     }
 
     /// A trace summary of each running engine: its primary, the slots' owner, its epoch and its number of writes.
-    pub(super) fn in_short(&self) -> String {
-        let short = |server: &Server| match server {
+    pub(super) fn trace_summary(&self) -> String {
+        let short = |server: &SimulatedClusterServer| match server {
             server if !server.data.runs => String::from("down"),
             server => format!(
                 "follows {:?}{} slots {:?} epoch {} has {}",
@@ -135,9 +136,9 @@ impl Servers {
     }
 
     /// The config epoch and slots with which the simulated server `own` would start as a primary; none if it would not be one.
-    pub(super) fn leads(&self, own: usize) -> Option<ClusterLead> {
+    pub(super) fn primary_claim(&self, own: usize) -> Option<ClusterPrimaryState> {
         let server = &self.all[own];
-        let lead = ClusterLead {
+        let lead = ClusterPrimaryState {
             epoch: server.epoch,
             has_slots: server.owner == Some(own),
         };
@@ -199,21 +200,21 @@ impl Servers {
     }
 }
 
-impl AsMut<Data> for Server {
-    fn as_mut(&mut self) -> &mut Data {
+impl AsMut<SimulatedEngineData> for SimulatedClusterServer {
+    fn as_mut(&mut self) -> &mut SimulatedEngineData {
         &mut self.data
     }
 }
 
-impl Server {
+impl SimulatedClusterServer {
     /// Applies another engine's gossip. Returns the newer owner of the slots that it claims, if any.
-    fn hear(
+    fn apply_gossip(
         &mut self,
         own: usize,
         from: usize,
-        reported: Heard,
+        reported: LastGossip,
         has_slots: bool,
-    ) -> Option<(usize, Heard)> {
+    ) -> Option<(usize, LastGossip)> {
         self.heard[from] = reported;
         if reported.follows.is_some() {
             // The sender is a replica, so it cannot still own the shard's slots.
@@ -223,7 +224,7 @@ impl Server {
             return None;
         }
         let known = self.owner.map(|owner| {
-            let own_epoch = Heard {
+            let own_epoch = LastGossip {
                 follows: None,
                 epoch: self.epoch,
                 at: reported.at,

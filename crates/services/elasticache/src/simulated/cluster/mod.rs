@@ -3,4 +3,4 @@
 mod engine;
 mod region;
 
-pub(super) use region::{Broken, Region};
+pub(super) use region::{ClusterModeSimulation, InjectedClusterBug};

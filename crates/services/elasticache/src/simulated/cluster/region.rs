@@ -5,20 +5,22 @@ use rand::{RngExt, SeedableRng};
 
 use quorate_base::Epoch;
 
-use super::engine::{Servers, member_of};
-use crate::decide::cluster::{
-    ClusterFacts, ClusterStep, decide_cluster, has_its_role, is_formed, is_primary_lost, knows_all,
-    successor_of, wait_to_start,
+use super::engine::{SimulatedRedisCluster, member_of};
+use crate::decide::cluster_mode::{
+    ClusterModeInputs, ClusterModeStep, decide_cluster, has_its_role, is_formed, is_primary_lost,
+    knows_all, successor_of, wait_to_start,
 };
+use crate::decide::cluster_takeover::{ReportsByShard, decide_takeover};
+use crate::decide::data_completeness::{becomes_whole, copied_epoch, may_lack};
 use crate::decide::fixture;
-use crate::decide::takeover::{ShardReports, decide_takeover};
-use crate::decide::whole::{becomes_whole, copied_epoch, may_lack};
 use crate::model::{
-    EngineState, MemberNumber, MemberReport, Shard, ShardNumber, SlotRange, Topology,
+    CacheTopology, EngineState, MemberNumber, MemberReport, Shard, ShardNumber, SlotRange,
 };
-use crate::simulated::data::{self, Data, MEMBERS, number};
-use crate::simulated::host::{Fault, Host};
-use crate::simulated::world::{LEASE, Ledger, RunResult, STEP_MS, World, play};
+use crate::simulated::data::{self, MEMBERS, SimulatedEngineData, number};
+use crate::simulated::host::{InjectedFault, SimulatedHost};
+use crate::simulated::runner::{
+    CacheSimulation, LEASE, STEP_MS, SimulationHistory, SimulationResult, play,
+};
 
 const SHARD: ShardNumber = ShardNumber(1);
 /// The most simulation steps between two polls of an agent.
@@ -26,7 +28,7 @@ const POLL_MAX: u64 = 4;
 
 /// A safety rule that the agents deliberately break, to show that the simulation detects it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::simulated) enum Broken {
+pub(in crate::simulated) enum InjectedClusterBug {
     Nothing,
     /// Injected bug: an engine starts without waiting for an election.
     StartsAtOnce,
@@ -36,8 +38,8 @@ pub(in crate::simulated) enum Broken {
 
 /// A simulated agent's state for its member, and its host.
 #[derive(Debug, Clone, Default)]
-struct Agent {
-    host: Host,
+struct SimulatedClusterAgent {
+    host: SimulatedHost,
     marked_whole: bool,
     is_whole: bool,
     has_epoch: u64,
@@ -48,28 +50,28 @@ struct Agent {
     promoted_at: Option<u64>,
     next_poll: u64,
     /// The agent's last view of the catalog record.
-    seen: Topology,
+    seen: CacheTopology,
     /// The simulated agent's latest status report, and when the controller last heard from it.
     last_report: Option<MemberReport>,
     heard: u64,
 }
 
-pub(in crate::simulated) struct Region {
+pub(in crate::simulated) struct ClusterModeSimulation {
     rng: StdRng,
     now: u64,
-    broken: Broken,
-    topology: Topology,
-    servers: Servers,
-    agents: Vec<Agent>,
-    ledger: Ledger,
+    broken: InjectedClusterBug,
+    topology: CacheTopology,
+    servers: SimulatedRedisCluster,
+    agents: Vec<SimulatedClusterAgent>,
+    ledger: SimulationHistory,
 }
 
-impl Region {
-    pub(in crate::simulated) fn run(seed: u64, broken: Broken) -> RunResult {
-        play(Region::new(seed, broken))
+impl ClusterModeSimulation {
+    pub(in crate::simulated) fn run(seed: u64, broken: InjectedClusterBug) -> SimulationResult {
+        play(ClusterModeSimulation::new(seed, broken))
     }
 
-    fn new(seed: u64, broken: Broken) -> Region {
+    fn new(seed: u64, broken: InjectedClusterBug) -> ClusterModeSimulation {
         let mut topology = fixture::cache(number(MEMBERS - 1)).topology;
         let shard = topology.shards.get_mut(&SHARD).expect("one shard");
         shard.slots = vec![SlotRange {
@@ -77,28 +79,29 @@ impl Region {
             last: quorate_engines::redis::SLOTS - 1,
         }];
         shard.elected = 1;
-        let agent = Agent {
+        let agent = SimulatedClusterAgent {
             // Start as after a crash of all members: the first primary may have lost earlier writes, but no member has more.
             formed: true,
             seen: topology.clone(),
-            ..Agent::default()
+            ..SimulatedClusterAgent::default()
         };
-        Region {
+        ClusterModeSimulation {
             rng: StdRng::seed_from_u64(seed),
             now: 0,
             broken,
             topology,
-            servers: Servers::new(),
+            servers: SimulatedRedisCluster::new(),
             agents: vec![agent; MEMBERS],
-            ledger: Ledger::default(),
+            ledger: SimulationHistory::default(),
         }
     }
 
     fn trace(&mut self, what: &str) {
         let now = self.now * STEP_MS;
-        self.ledger
-            .story
-            .push(format!("{now:>7} {what:<50} {}", self.servers.in_short()));
+        self.ledger.story.push(format!(
+            "{now:>7} {what:<50} {}",
+            self.servers.trace_summary()
+        ));
     }
 
     fn reached(&self) -> [bool; MEMBERS] {
@@ -133,8 +136,8 @@ impl Region {
         }
         let fault = self.agents[member].host.suffer(self.now, &mut self.rng);
         self.trace(&format!("{member}: {fault:?}"));
-        if fault != Fault::Unplugged {
-            self.end(member, fault == Fault::StoppedInOrder);
+        if fault != InjectedFault::Unplugged {
+            self.end(member, fault == InjectedFault::StoppedInOrder);
         }
         if fault.ends_all() {
             self.agents[member].last_report = None;
@@ -147,7 +150,7 @@ impl Region {
         }
         self.servers.all[member].data.end(in_order);
         let agent = &mut self.agents[member];
-        let forgets = self.broken == Broken::Forgets;
+        let forgets = self.broken == InjectedClusterBug::Forgets;
         agent.marked_whole = in_order && (agent.is_whole || forgets);
         agent.is_whole = false;
         agent.down_since = self.now;
@@ -187,7 +190,7 @@ impl Region {
             let agent = &mut self.agents[own];
             let lacks = may_lack(record, agent.marked_whole);
             let down_ms = (now - agent.down_since) * STEP_MS;
-            let lead = self.servers.leads(own);
+            let lead = self.servers.primary_claim(own);
             let successor = lead.and_then(|lead| successor_of(shard, me, lead));
             if let Some(successor) = successor {
                 let successor = usize::from(successor.0) - 1;
@@ -195,7 +198,7 @@ impl Region {
             }
             let leads = lead.is_some() && successor.is_none();
             let waits = wait_to_start(shard, me, leads, lacks, down_ms).is_some();
-            if waits && self.broken != Broken::StartsAtOnce {
+            if waits && self.broken != InjectedClusterBug::StartsAtOnce {
                 self.report(own, shard.epoch, EngineState::Down);
                 return;
             }
@@ -215,7 +218,7 @@ impl Region {
         let lost = agent.is_whole && is_primary_lost(&nodes);
         agent.lost_since = lost.then(|| agent.lost_since.unwrap_or(now));
         agent.known_since = knows_all(&topology, &nodes).then(|| agent.known_since.unwrap_or(now));
-        let facts = ClusterFacts {
+        let facts = ClusterModeInputs {
             topology: &topology,
             forming: false,
             own: (SHARD, me),
@@ -241,15 +244,15 @@ impl Region {
         self.report(own, shard.epoch, state);
     }
 
-    fn perform(&mut self, own: usize, step: ClusterStep, has_catalog: bool) {
+    fn perform(&mut self, own: usize, step: ClusterModeStep, has_catalog: bool) {
         match step {
-            ClusterStep::Elected(config_epoch) if has_catalog => {
+            ClusterModeStep::Elected(config_epoch) if has_catalog => {
                 let shard = self.topology.shards.get_mut(&SHARD).expect("one shard");
                 shard.follow_election(MemberNumber(number(own)), config_epoch, true);
             }
-            ClusterStep::Follow(primary) => self.servers.follow(own, member_of(&primary)),
-            ClusterStep::AddSlots(_) => self.servers.all[own].owner = Some(own),
-            ClusterStep::TakeOver => {
+            ClusterModeStep::Follow(primary) => self.servers.follow(own, member_of(&primary)),
+            ClusterModeStep::AddSlots(_) => self.servers.all[own].owner = Some(own),
+            ClusterModeStep::TakeOver => {
                 if !has_catalog || self.shard().takeover != Some(MemberNumber(number(own))) {
                     return;
                 }
@@ -258,7 +261,7 @@ impl Region {
                 self.servers.gossip(self.reached(), self.now);
                 self.agents[own].promoted_at = Some(self.now);
             }
-            ClusterStep::Elected(_) => {}
+            ClusterModeStep::Elected(_) => {}
             other => panic!("nobody comes or goes in this world: {other:?}"),
         }
     }
@@ -281,7 +284,7 @@ impl Region {
         let reports = alive.filter_map(|(member, agent)| {
             Some((MemberNumber(number(member)), agent.last_report.clone()?))
         });
-        let all = ShardReports::from([(SHARD, reports.collect())]);
+        let all = ReportsByShard::from([(SHARD, reports.collect())]);
         if let Some((number, named)) = decide_takeover(&self.topology, &all, false) {
             self.trace(&format!("takeover: {named:?}"));
             let shard = self.topology.shards.get_mut(&number).expect("one shard");
@@ -290,7 +293,7 @@ impl Region {
     }
 }
 
-impl World for Region {
+impl CacheSimulation for ClusterModeSimulation {
     fn step(&mut self, faulty: bool) {
         self.now += 1;
         self.repair();
@@ -336,11 +339,11 @@ impl World for Region {
         &self.topology.shards[&SHARD]
     }
 
-    fn data(&self, member: usize) -> &Data {
+    fn data(&self, member: usize) -> &SimulatedEngineData {
         &self.servers.all[member].data
     }
 
-    fn ledger(self) -> Ledger {
+    fn ledger(self) -> SimulationHistory {
         self.ledger
     }
 }

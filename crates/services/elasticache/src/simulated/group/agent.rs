@@ -4,17 +4,17 @@ use std::net::SocketAddr;
 
 use quorate_base::Epoch;
 
+use crate::decide::data_completeness::{becomes_whole, may_be_promoted};
 use crate::decide::fixture;
-use crate::decide::whole::{becomes_whole, may_be_promoted};
 use crate::model::{Cache, EngineState, MemberReport};
-use crate::simulated::data::{Data, number};
-use crate::simulated::host::Host;
-use crate::simulated::world::STEP_MS;
+use crate::simulated::data::{SimulatedEngineData, number};
+use crate::simulated::host::SimulatedHost;
+use crate::simulated::runner::STEP_MS;
 
 /// A simulated agent's state for its member, and its host.
 #[derive(Debug, Clone)]
-pub(super) struct Agent {
-    pub(super) host: Host,
+pub(super) struct SimulatedGroupAgent {
+    pub(super) host: SimulatedHost,
     /// The on-disk marker of a clean shutdown with complete data.
     pub(super) marked_whole: bool,
     pub(super) is_whole: bool,
@@ -42,10 +42,10 @@ pub(super) struct Agent {
     pub(super) heard: u64,
 }
 
-impl Agent {
-    pub(super) fn new(role: Option<usize>, seen: &Cache) -> Agent {
-        Agent {
-            host: Host::default(),
+impl SimulatedGroupAgent {
+    pub(super) fn new(role: Option<usize>, seen: &Cache) -> SimulatedGroupAgent {
+        SimulatedGroupAgent {
+            host: SimulatedHost::default(),
             marked_whole: false,
             is_whole: true,
             has_epoch: 1,
@@ -69,15 +69,15 @@ impl Agent {
 
     /// Creates the simulated agent of a member that was moved to a new host. Its disk is empty, and its Sentinel has not reported
     /// yet.
-    pub(super) fn on_another_host(seen: &Cache, now: u64) -> Agent {
-        Agent {
+    pub(super) fn on_another_host(seen: &Cache, now: u64) -> SimulatedGroupAgent {
+        SimulatedGroupAgent {
             is_whole: false,
             has_epoch: 0,
             down_since: now,
             next_poll: now,
             elected: None,
             heard: now,
-            ..Agent::new(None, seen)
+            ..SimulatedGroupAgent::new(None, seen)
         }
     }
 
@@ -94,7 +94,13 @@ impl Agent {
     }
 
     /// Updates the simulated agent from its server's `INFO`, as `agent::engine` does.
-    pub(super) fn note_info(&mut self, data: &Data, is_primary: bool, epoch: Epoch, now: u64) {
+    pub(super) fn note_info(
+        &mut self,
+        data: &SimulatedEngineData,
+        is_primary: bool,
+        epoch: Epoch,
+        now: u64,
+    ) {
         let info = &data.info();
         let follows = data.follows;
         self.is_whole |= becomes_whole(info, is_primary);
@@ -106,12 +112,18 @@ impl Agent {
     }
 
     /// Records that the agent itself made the engine a replica of `primary`, or a primary.
-    pub(super) fn turn(&mut self, primary: Option<usize>) {
+    pub(super) fn note_role_change(&mut self, primary: Option<usize>) {
         self.promotable &= self.role.is_some() || primary.is_none();
         (self.role, self.moved) = (primary, None);
     }
 
-    pub(super) fn report(&mut self, engine: EngineState, epoch: Epoch, data: &Data, now: u64) {
+    pub(super) fn report(
+        &mut self,
+        engine: EngineState,
+        epoch: Epoch,
+        data: &SimulatedEngineData,
+        now: u64,
+    ) {
         let lost_ms = self.lost_since.map(|since| (now - since) * STEP_MS);
         self.last_report = Some(MemberReport {
             started: self.started,

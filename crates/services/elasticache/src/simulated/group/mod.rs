@@ -1,8 +1,8 @@
 //! A simulation of a replication group without cluster mode, and of its Redis Sentinels.
 
 mod agent;
-mod duties;
+mod reconcile;
 mod region;
 mod sentinels;
 
-pub(super) use region::{Broken, Region};
+pub(super) use region::{InjectedSentinelBug, SentinelGroupSimulation};

@@ -5,17 +5,19 @@ use rand::{RngExt, SeedableRng};
 
 use quorate_base::UnixMillis;
 
-use super::agent::Agent;
-use super::duties::said;
-use super::sentinels::{self, Sentinel};
-use crate::decide::endpoints::ObservedState;
+use super::agent::SimulatedGroupAgent;
+use super::reconcile::sentinel_reply;
+use super::sentinels::{self, SimulatedSentinel};
+use crate::decide::endpoints::ObservedMemberState;
+use crate::decide::failover::decide_replacement_primary;
 use crate::decide::fixture;
 use crate::decide::status::unsettled;
-use crate::decide::successor::decide_replacement_primary;
 use crate::model::{Cache, EngineState, MemberNumber, MemberState, Shard, ShardNumber};
-use crate::simulated::data::{self, Data, MEMBERS, number};
-use crate::simulated::host::Fault;
-use crate::simulated::world::{LEASE, Ledger, RunResult, STEP_MS, World, play};
+use crate::simulated::data::{self, MEMBERS, SimulatedEngineData, number};
+use crate::simulated::host::InjectedFault;
+use crate::simulated::runner::{
+    CacheSimulation, LEASE, STEP_MS, SimulationHistory, SimulationResult, play,
+};
 
 pub(super) const SHARD: ShardNumber = ShardNumber(1);
 /// The most simulation steps between two polls of an agent.
@@ -25,7 +27,7 @@ const QUIET: u64 = 50;
 
 /// A safety rule that the agents deliberately break, to show that the simulation detects it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::simulated) enum Broken {
+pub(in crate::simulated) enum InjectedSentinelBug {
     Nothing,
     /// Injected bug: a primary starts without waiting for an election.
     StartsAtOnce,
@@ -33,43 +35,45 @@ pub(in crate::simulated) enum Broken {
     PromotesAnybody,
 }
 
-pub(in crate::simulated) struct Region {
+pub(in crate::simulated) struct SentinelGroupSimulation {
     rng: StdRng,
     pub(super) now: u64,
-    pub(super) broken: Broken,
+    pub(super) broken: InjectedSentinelBug,
     pub(super) cache: Cache,
-    pub(super) servers: Vec<Data>,
-    pub(super) sentinels: Vec<Sentinel>,
-    pub(super) agents: Vec<Agent>,
-    ledger: Ledger,
+    pub(super) servers: Vec<SimulatedEngineData>,
+    pub(super) sentinels: Vec<SimulatedSentinel>,
+    pub(super) agents: Vec<SimulatedGroupAgent>,
+    ledger: SimulationHistory,
     /// The step until which no fault is injected or repaired.
     quiet_until: u64,
 }
 
-impl Region {
-    pub(in crate::simulated) fn run(seed: u64, broken: Broken) -> RunResult {
-        play(Region::new(seed, broken))
+impl SentinelGroupSimulation {
+    pub(in crate::simulated) fn run(seed: u64, broken: InjectedSentinelBug) -> SimulationResult {
+        play(SentinelGroupSimulation::new(seed, broken))
     }
 
-    fn new(seed: u64, broken: Broken) -> Region {
+    fn new(seed: u64, broken: InjectedSentinelBug) -> SentinelGroupSimulation {
         let cache = fixture::cache(number(MEMBERS - 1));
         let follows = |member: usize| (member != 0).then_some(0);
         let members = || 0..MEMBERS;
-        let mut sentinels = vec![Sentinel::default(); MEMBERS];
+        let mut sentinels = vec![SimulatedSentinel::default(); MEMBERS];
         for sentinel in &mut sentinels {
             sentinel.start();
         }
-        Region {
+        SentinelGroupSimulation {
             rng: StdRng::seed_from_u64(seed),
             now: 0,
             broken,
-            servers: members().map(|member| Data::new(follows(member))).collect(),
+            servers: members()
+                .map(|member| SimulatedEngineData::new(follows(member)))
+                .collect(),
             sentinels,
             agents: members()
-                .map(|member| Agent::new(follows(member), &cache))
+                .map(|member| SimulatedGroupAgent::new(follows(member), &cache))
                 .collect(),
             cache,
-            ledger: Ledger::default(),
+            ledger: SimulationHistory::default(),
             quiet_until: 0,
         }
     }
@@ -80,7 +84,7 @@ impl Region {
     }
 
     pub(super) fn trace(&mut self, what: &str) {
-        let short = |data: &Data| match data.runs {
+        let short = |data: &SimulatedEngineData| match data.runs {
             false => String::from("down"),
             true => format!(
                 "follows {:?}{} has {}",
@@ -117,8 +121,8 @@ impl Region {
             let data = &self.servers[other];
             let has = |write: &u32| data.log.contains(write);
             let noticed = self.now - data.whole_since.unwrap_or(self.now) > POLL_MAX;
-            let leads = self.leads_alone(other);
-            let follows = data.linked && data.follows.is_some_and(|to| self.leads_alone(to));
+            let leads = self.is_sole_primary(other);
+            let follows = data.linked && data.follows.is_some_and(|to| self.is_sole_primary(to));
             reached[other]
                 && data.runs
                 && noticed
@@ -140,8 +144,8 @@ impl Region {
         }
         let fault = self.agents[member].host.suffer(self.now, &mut self.rng);
         self.trace(&format!("{member}: {fault:?}"));
-        if fault != Fault::Unplugged {
-            self.end(member, fault == Fault::StoppedInOrder);
+        if fault != InjectedFault::Unplugged {
+            self.end(member, fault == InjectedFault::StoppedInOrder);
         }
         if fault.ends_all() {
             self.silence(member);
@@ -159,7 +163,7 @@ impl Region {
     fn lose_host(&mut self, member: usize) {
         self.trace(&format!("{member}: its host is lost"));
         self.end(member, false);
-        self.servers[member] = Data::lost();
+        self.servers[member] = SimulatedEngineData::lost();
         self.agents[member].host.lose();
         self.silence(member);
     }
@@ -172,8 +176,8 @@ impl Region {
     }
 
     /// Whether no other server acts as primary, and no Sentinel names another primary.
-    fn leads_alone(&self, member: usize) -> bool {
-        let leads = |data: &Data| data.runs && data.follows.is_none();
+    fn is_sole_primary(&self, member: usize) -> bool {
+        let leads = |data: &SimulatedEngineData| data.runs && data.follows.is_none();
         let others = self.servers.iter().enumerate();
         let mut sentinels = self.sentinels.iter().filter(|sentinel| sentinel.runs);
         leads(&self.servers[member])
@@ -195,11 +199,11 @@ impl Region {
             let at = MemberNumber(number(member));
             let report = reports.get(&at).filter(|_| is_alive(member));
             let unseen = if is_alive(member) {
-                ObservedState::Down
+                ObservedMemberState::Down
             } else {
-                ObservedState::Away
+                ObservedMemberState::Away
             };
-            ((SHARD, at), report.map_or(unseen, ObservedState::of))
+            ((SHARD, at), report.map_or(unseen, ObservedMemberState::of))
         };
         let sights = (0..MEMBERS).map(sight).collect();
         let all_answer = (0..MEMBERS).all(is_alive);
@@ -212,7 +216,7 @@ impl Region {
         self.trace(&format!("{} is asked to lead", to.0 - 1));
         let shard = self.shard_mut();
         if all_answer {
-            shard.ask_to_lead(to, true, now);
+            shard.request_switchover(to, true, now);
         } else if let Some(primary) = shard.primary {
             let member = shard.members.get_mut(&primary).expect("a member");
             member.restarts += 1;
@@ -253,7 +257,7 @@ impl Region {
             return;
         }
         // Count a write only if there is no rival primary: writes that a replaced primary accepts are not guaranteed to survive.
-        let counts = self.leads_alone(to);
+        let counts = self.is_sole_primary(to);
         self.ledger.written += 1;
         let has_replica = data::write(&mut self.servers, to, self.ledger.written, self.now);
         if has_replica && counts {
@@ -262,7 +266,7 @@ impl Region {
     }
 }
 
-impl World for Region {
+impl CacheSimulation for SentinelGroupSimulation {
     fn step(&mut self, faulty: bool) {
         self.now += 1;
         let quiet = self.now < self.quiet_until;
@@ -326,13 +330,15 @@ impl World for Region {
 
     fn is_settled(&self, primary: usize) -> bool {
         let mut members = self.shard().members.values();
-        self.leads_alone(primary)
+        self.is_sole_primary(primary)
             && self.shard().coordinated.is_none()
             && members.all(|m| m.state == MemberState::Running && m.started == m.restarts)
             && self.sentinels.iter().all(|sentinel| {
                 let watch = sentinel.watch.as_ref();
                 watch.is_some_and(|watch| {
-                    watch.primary == primary && said(watch).1.replicas > 1 && !said(watch).1.down
+                    watch.primary == primary
+                        && sentinel_reply(watch).1.replicas > 1
+                        && !sentinel_reply(watch).1.down
                 })
             })
     }
@@ -341,11 +347,11 @@ impl World for Region {
         &self.cache.topology.shards[&SHARD]
     }
 
-    fn data(&self, member: usize) -> &Data {
+    fn data(&self, member: usize) -> &SimulatedEngineData {
         &self.servers[member]
     }
 
-    fn ledger(self) -> Ledger {
+    fn ledger(self) -> SimulationHistory {
         self.ledger
     }
 }

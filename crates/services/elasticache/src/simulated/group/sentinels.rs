@@ -4,7 +4,7 @@
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-use crate::simulated::data::{Data, MEMBERS};
+use crate::simulated::data::{MEMBERS, SimulatedEngineData};
 
 /// The Sentinel's down-after timeout. This and the following times are in steps of 100 ms.
 const DOWN_AFTER: u64 = 10;
@@ -22,9 +22,8 @@ const CONTRADICTION_MAX: u64 = FAILOVER_TIMEOUT;
 /// Sentinels do not promote a replica whose link was already down for this long when its primary failed: ten times `DOWN_AFTER`.
 const UNLINKED_MAX: u64 = 10 * DOWN_AFTER;
 
-/// A Sentinel's view of a server.
 #[derive(Debug, Clone, Copy, Default)]
-struct Known {
+struct SentinelServerView {
     /// When the server last answered this Sentinel.
     heard: u64,
     /// When the server last reported its replication state.
@@ -38,7 +37,7 @@ struct Known {
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Failover {
+struct SentinelFailover {
     epoch: u64,
     since: u64,
     promoted: usize,
@@ -46,29 +45,29 @@ struct Failover {
 
 /// A simulated Sentinel's monitoring state for the replication group.
 #[derive(Debug, Clone)]
-pub(super) struct Watch {
+pub(super) struct SentinelMonitorState {
     pub(super) primary: usize,
     pub(super) config_epoch: u64,
     pub(super) replicas: [bool; MEMBERS],
     pub(super) down_since: Option<u64>,
     /// How many Sentinels must agree for this one to lead a failover.
     pub(super) quorum: u16,
-    known: [Known; MEMBERS],
-    failover: Option<Failover>,
+    known: [SentinelServerView; MEMBERS],
+    failover: Option<SentinelFailover>,
     /// When this Sentinel last tried to lead a failover, or voted for another Sentinel to lead one.
     tried: Option<u64>,
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Sentinel {
+pub(super) struct SimulatedSentinel {
     pub(super) runs: bool,
-    pub(super) watch: Option<Watch>,
+    pub(super) watch: Option<SentinelMonitorState>,
     /// The newest election epoch that this Sentinel knows. The next field is the newest epoch in which it has voted.
     epoch: u64,
     voted: u64,
 }
 
-impl Sentinel {
+impl SimulatedSentinel {
     pub(super) fn start(&mut self) {
         self.runs = true;
         self.watch = None;
@@ -79,13 +78,13 @@ impl Sentinel {
 
     pub(super) fn watch(&mut self, primary: usize, elected: u64, now: u64) {
         self.epoch = self.epoch.max(elected);
-        let known = Known {
+        let known = SentinelServerView {
             heard: now,
             reported_at: now,
             follows_since: now,
-            ..Known::default()
+            ..SentinelServerView::default()
         };
-        self.watch = Some(Watch {
+        self.watch = Some(SentinelMonitorState {
             primary,
             config_epoch: elected,
             replicas: [false; MEMBERS],
@@ -98,7 +97,7 @@ impl Sentinel {
     }
 
     /// Tells this Sentinel of a primary, as its agent or another Sentinel's failover does.
-    pub(super) fn hear(&mut self, primary: usize, config_epoch: u64, now: u64) {
+    pub(super) fn learn_primary(&mut self, primary: usize, config_epoch: u64, now: u64) {
         self.epoch = self.epoch.max(config_epoch);
         if let Some(watch) = self
             .watch
@@ -124,7 +123,7 @@ impl Sentinel {
     }
 }
 
-impl Watch {
+impl SentinelMonitorState {
     /// Whether this Sentinel knows the server as a replica that it may promote.
     pub(super) fn may_promote(&self, member: usize) -> bool {
         self.replicas[member] && self.known[member].promotable
@@ -138,7 +137,7 @@ impl Watch {
     }
 
     /// Updates the Sentinel's view of a server from that server's status.
-    fn ask(&mut self, member: usize, servers: &[Data], now: u64) {
+    fn ask(&mut self, member: usize, servers: &[SimulatedEngineData], now: u64) {
         let known = &mut self.known[member];
         let data = &servers[member];
         known.heard = now;
@@ -184,10 +183,10 @@ impl Watch {
             self.primary = primary;
             // The Sentinel forgets the servers' states, as `sentinelResetMasterAndChangeAddress` does, and queries them again at
             // once.
-            self.known = [Known {
+            self.known = [SentinelServerView {
                 heard: now,
                 follows_since: now,
-                ..Known::default()
+                ..SentinelServerView::default()
             }; MEMBERS];
             self.down_since = None;
         }
@@ -196,8 +195,8 @@ impl Watch {
 
 /// Advances all Sentinels by one step, and describes any promotion. `reached` says which hosts are reachable.
 pub(super) fn step(
-    all: &mut [Sentinel],
-    servers: &mut [Data],
+    all: &mut [SimulatedSentinel],
+    servers: &mut [SimulatedEngineData],
     reached: [bool; MEMBERS],
     now: u64,
     rng: &mut StdRng,
@@ -230,7 +229,7 @@ pub(super) fn step(
         let before = watch.config_epoch;
         finish(&mut watch, servers, &meets, now);
         for other in others.into_iter().filter(|_| watch.config_epoch > before) {
-            all[other].hear(watch.primary, watch.config_epoch, now);
+            all[other].learn_primary(watch.primary, watch.config_epoch, now);
         }
         all[own].watch = Some(watch);
     }
@@ -239,14 +238,14 @@ pub(super) fn step(
 
 /// Requests votes once another Sentinel also considers the primary down. With a majority, returns the replica to promote.
 fn elect(
-    all: &mut [Sentinel],
+    all: &mut [SimulatedSentinel],
     own: usize,
     others: &[usize],
-    watch: &mut Watch,
+    watch: &mut SentinelMonitorState,
     now: u64,
     rng: &mut StdRng,
-) -> Option<Failover> {
-    let watches = |sentinel: &Sentinel, is_down: bool| {
+) -> Option<SentinelFailover> {
+    let watches = |sentinel: &SimulatedSentinel, is_down: bool| {
         let theirs = sentinel.watch.as_ref();
         theirs.is_some_and(|w| w.primary == watch.primary && (!is_down || w.down_since.is_some()))
     };
@@ -270,7 +269,7 @@ fn elect(
     watch
         .best(now)
         .filter(|_| elected)
-        .map(|promoted| Failover {
+        .map(|promoted| SentinelFailover {
             epoch,
             since: now,
             promoted,
@@ -278,7 +277,12 @@ fn elect(
 }
 
 /// Finishes a simulated Sentinel's failover: once the promoted server reports that it is primary, points the other servers at it.
-fn finish(watch: &mut Watch, servers: &mut [Data], meets: &impl Fn(usize) -> bool, now: u64) {
+fn finish(
+    watch: &mut SentinelMonitorState,
+    servers: &mut [SimulatedEngineData],
+    meets: &impl Fn(usize) -> bool,
+    now: u64,
+) {
     let Some(failover) = watch.failover else {
         return;
     };
@@ -296,7 +300,7 @@ fn finish(watch: &mut Watch, servers: &mut [Data], meets: &impl Fn(usize) -> boo
 }
 
 /// Marks the primary as down if it is silent, or has long reported itself as a replica.
-fn notice_down(watch: &mut Watch, now: u64) {
+fn notice_down(watch: &mut SentinelMonitorState, now: u64) {
     let known = &watch.known[watch.primary];
     let demoted =
         known.follows.is_some() && now - known.follows_since > DOWN_AFTER + 2 * INFO_PERIOD;
@@ -305,7 +309,12 @@ fn notice_down(watch: &mut Watch, now: u64) {
 }
 
 /// Makes a simulated Sentinel reconfigure the replicas that have followed the wrong primary for too long.
-fn correct(watch: &Watch, servers: &mut [Data], meets: &impl Fn(usize) -> bool, now: u64) {
+fn correct(
+    watch: &SentinelMonitorState,
+    servers: &mut [SimulatedEngineData],
+    meets: &impl Fn(usize) -> bool,
+    now: u64,
+) {
     if !watch.looks_sane(now) {
         return;
     }

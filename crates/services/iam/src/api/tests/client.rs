@@ -6,18 +6,20 @@ use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::{Catalog, Txn};
-use quorate_policy::{Circumstances, Need};
+use quorate_policy::{GlobalConditionContext, RequiredPermission};
 use quorate_wire::error::FrontDoorError;
-use quorate_wire::service::{Call, Service};
+use quorate_wire::service::{AwsService, VerifiedCall};
 
-use crate::{AccessKeyRecord, Caller, Enforcement, Gate, IamService, StsService};
+use crate::{
+    AccessKeyRecord, AuthenticatedCaller, Authorizer, IamService, PolicyEnforcement, StsService,
+};
 
 pub(super) const EVERYTHING: &str = "arn:aws:iam::aws:policy/AdministratorAccess";
-type Members<'a> = &'a [(&'a str, &'a str)];
+type TestParameters<'a> = &'a [(&'a str, &'a str)];
 
 /// A test client with one access key.
-pub(super) struct Client {
-    pub(super) gate: Arc<Gate>,
+pub(super) struct TestClient {
+    pub(super) gate: Arc<Authorizer>,
     pub(super) key: String,
     pub(super) token: Option<String>,
 }
@@ -40,7 +42,7 @@ pub(super) fn text<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
 }
 
 /// A test client with an administrator's access key, in a new AWS account without IAM entities.
-pub(super) async fn administrator(enforcement: Enforcement) -> Client {
+pub(super) async fn administrator(enforcement: PolicyEnforcement) -> TestClient {
     let catalog = Catalog::in_memory();
     let record = AccessKeyRecord {
         secret: "fake".into(),
@@ -52,26 +54,26 @@ pub(super) async fn administrator(enforcement: Enforcement) -> Client {
         .await
         .unwrap();
     let regions = vec![("us-east-1".parse().unwrap(), catalog)];
-    Client {
-        gate: Gate::start(regions, enforcement, false, None),
+    TestClient {
+        gate: Authorizer::start(regions, enforcement, false, None),
         key: "AKIAFAKE".into(),
         token: None,
     }
 }
 
-impl Client {
+impl TestClient {
     /// Authenticates this client's key. An error is AWS's error code.
-    pub(super) fn caller(&self) -> Result<Caller, &'static str> {
+    pub(super) fn caller(&self) -> Result<AuthenticatedCaller, &'static str> {
         let found = self.gate.directory.find(&self.key, self.token.as_deref());
         let key = found.map_err(|error| FrontDoorError::from(error).code)?;
-        Ok(Caller {
+        Ok(AuthenticatedCaller {
             key,
             source: None,
             is_secure: false,
         })
     }
 
-    pub(super) fn request(&self, action: &str, members: Members<'_>) -> Call {
+    pub(super) fn request(&self, action: &str, members: TestParameters<'_>) -> VerifiedCall {
         let mut headers = http::HeaderMap::new();
         headers.insert(
             "content-type",
@@ -84,7 +86,7 @@ impl Client {
             .append_pair("Action", action)
             .extend_pairs(members)
             .finish();
-        Call {
+        VerifiedCall {
             region: "us-east-1".parse().unwrap(),
             account: Default::default(),
             access_key: self.key.clone(),
@@ -98,9 +100,9 @@ impl Client {
     }
 
     /// Calls an action of IAM or STS, and returns the XML response, which may be an error.
-    pub(super) async fn ask(&self, action: &str, members: Members<'_>) -> String {
+    pub(super) async fn ask(&self, action: &str, members: TestParameters<'_>) -> String {
         let directory = self.gate.directory.clone();
-        let service: Box<dyn Service> = match action {
+        let service: Box<dyn AwsService> = match action {
             "AssumeRole" | "GetSessionToken" | "GetCallerIdentity" => Box::new(StsService {
                 directory,
                 is_for_tests: false,
@@ -117,23 +119,23 @@ impl Client {
         String::from_utf8(answer.body().to_vec()).unwrap()
     }
 
-    pub(super) async fn ok(&self, action: &str, members: Members<'_>) -> String {
+    pub(super) async fn ok(&self, action: &str, members: TestParameters<'_>) -> String {
         let xml = self.ask(action, members).await;
         assert_eq!(text(&xml, "Code"), None, "{action}: {xml}");
         xml
     }
 
     /// Expects `AccessDenied` with these words.
-    pub(super) async fn denied(&self, action: &str, members: Members<'_>, words: &str) {
+    pub(super) async fn denied(&self, action: &str, members: TestParameters<'_>, words: &str) {
         let xml = self.ask(action, members).await;
         assert_eq!(text(&xml, "Code"), Some("AccessDenied"), "{xml}");
         assert!(xml.contains(words), "{xml}");
     }
 
     /// Makes a call that issues an access key, and returns a client with that key.
-    pub(super) async fn issue(&self, action: &str, members: Members<'_>) -> Client {
+    pub(super) async fn issue(&self, action: &str, members: TestParameters<'_>) -> TestClient {
         let xml = self.ok(action, members).await;
-        Client {
+        TestClient {
             gate: self.gate.clone(),
             key: text(&xml, "AccessKeyId").unwrap().into(),
             token: text(&xml, "SessionToken").map(str::to_owned),
@@ -141,7 +143,7 @@ impl Client {
     }
 
     /// Creates a user with one inline policy and one key.
-    pub(super) async fn user(&self, name: &str, statements: Value) -> Client {
+    pub(super) async fn user(&self, name: &str, statements: Value) -> TestClient {
         let document = policy(statements);
         let members = [
             ("UserName", name),
@@ -157,9 +159,10 @@ impl Client {
     /// message.
     pub(super) fn may(&self, action: &str, resource: &str) -> Result<(), String> {
         let key = self.caller().unwrap().key;
-        let evaluated = key
-            .permissions
-            .evaluate(&Need::new(action, resource), &Circumstances::default());
+        let evaluated = key.permissions.evaluate(
+            &RequiredPermission::new(action, resource),
+            &GlobalConditionContext::default(),
+        );
         evaluated.map_err(|denial| denial.to_string())
     }
 }

@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::client::{Client, EVERYTHING, administrator, allow, policy, text};
-use crate::Enforcement::Enforce;
+use super::client::{EVERYTHING, TestClient, administrator, allow, policy, text};
+use crate::PolicyEnforcement::Enforce;
 
 const ROLE: (&str, &str) = ("RoleName", "deploy");
 
 /// A role that may do everything for up to two hours, and trusts the account with these actions.
-async fn create_role(root: &Client, actions: &str, condition: Value) {
+async fn create_role(root: &TestClient, actions: &str, condition: Value) {
     let trust = policy(json!({
         "Effect": "Allow", "Action": actions, "Principal": {"AWS": "123456789012"}, "Condition": condition,
     }));
@@ -25,7 +25,7 @@ async fn create_role(root: &Client, actions: &str, condition: Value) {
         .await;
 }
 
-async fn account_with_role() -> Client {
+async fn account_with_role() -> TestClient {
     let root = administrator(Enforce).await;
     create_role(&root, "sts:*", json!({})).await;
     root

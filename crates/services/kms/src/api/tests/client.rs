@@ -6,15 +6,15 @@ use std::task::{Context, Poll, Waker};
 use serde_json::{Value, json};
 
 use quorate_control::Catalog;
-use quorate_wire::access::{Depth, Need};
-use quorate_wire::service::{Call, Service};
+use quorate_wire::access::{ContextDepth, RequiredPermission};
+use quorate_wire::service::{AwsService, VerifiedCall};
 
 use crate::KmsService;
 
 /// The test plaintext `x`, in base64.
 pub(super) const X: &str = "eA==";
 
-pub(super) struct Kms {
+pub(super) struct TestClient {
     pub(super) catalog: Catalog,
     service: KmsService,
 }
@@ -27,13 +27,13 @@ pub(super) fn at_once<T>(work: impl Future<Output = T>) -> T {
     }
 }
 
-fn call(operation: &str, body: &impl ToString) -> Call {
+fn call(operation: &str, body: &impl ToString) -> VerifiedCall {
     let mut headers = http::HeaderMap::new();
     headers.insert(
         "x-amz-target",
         format!("TrentService.{operation}").parse().unwrap(),
     );
-    Call {
+    VerifiedCall {
         region: "us-east-1".parse().unwrap(),
         account: Default::default(),
         access_key: String::new(),
@@ -46,11 +46,11 @@ fn call(operation: &str, body: &impl ToString) -> Call {
     }
 }
 
-impl Kms {
-    pub(super) fn new() -> Kms {
+impl TestClient {
+    pub(super) fn new() -> TestClient {
         let catalog = Catalog::in_memory();
         let service = KmsService::new([("us-east-1".parse().unwrap(), catalog.clone())], false);
-        Kms { catalog, service }
+        TestClient { catalog, service }
     }
 
     /// Calls a KMS operation, and returns the JSON response. It may be an error, which must have the HTTP status 400.
@@ -77,8 +77,12 @@ impl Kms {
             .to_owned()
     }
 
-    pub(super) fn needs(&self, operation: &str, body: &Value) -> Vec<Need> {
-        at_once(self.service.needs(&call(operation, body), Depth::Keys)).unwrap()
+    pub(super) fn needs(&self, operation: &str, body: &Value) -> Vec<RequiredPermission> {
+        at_once(
+            self.service
+                .needs(&call(operation, body), ContextDepth::Keys),
+        )
+        .unwrap()
     }
 
     /// Creates a key, and returns its ARN.

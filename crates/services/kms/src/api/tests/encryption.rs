@@ -3,7 +3,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 
-use super::client::{Kms, X};
+use super::client::{TestClient, X};
 
 fn bytes(member: &Value) -> Vec<u8> {
     BASE64_STANDARD.decode(member.as_str().unwrap()).unwrap()
@@ -11,7 +11,7 @@ fn bytes(member: &Value) -> Vec<u8> {
 
 #[test]
 fn a_ciphertext_opens_only_whole_with_its_key_and_its_context() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     let key = kms.key();
     let other = kms.key();
     let plaintext = BASE64_STANDARD.encode("marker".repeat(682));
@@ -61,7 +61,7 @@ fn a_ciphertext_opens_only_whole_with_its_key_and_its_context() {
 
 #[test]
 fn data_keys_outlive_a_rotation() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     let key = kms.key();
     let open = |made: &Value| {
         let request = json!({"CiphertextBlob": made["CiphertextBlob"]});
@@ -90,7 +90,7 @@ fn data_keys_outlive_a_rotation() {
 
 #[test]
 fn bad_requests_are_refused_with_aws_codes() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     let key = kms.key();
     let tags = Value::from_iter((0..51).map(|n| json!({"TagKey": n.to_string(), "TagValue": ""})));
     let zeros = |count| BASE64_STANDARD.encode(vec![0_u8; count]);

@@ -2,14 +2,14 @@
 
 use serde_json::{Value, json};
 
-use quorate_control::{Controller, Roster, Sessions, Txn};
+use quorate_control::{Controller, NodeRoster, NodeSessions, Txn};
 
-use super::client::{Kms, X, at_once};
+use super::client::{TestClient, X, at_once};
 use crate::key::{KeyState, KmsKey};
-use crate::{KeyController, Lock, LockCause, bind};
+use crate::{KeyController, UnusableKeyCause, UnusableKeyRecord, bind};
 
 /// Moves the keys' dates into the past, and runs the controller once. Returns the number of its plans.
-fn pass_days(kms: &Kms, days: u64) -> usize {
+fn pass_days(kms: &TestClient, days: u64) -> usize {
     let view = kms.catalog.view();
     for mut key in view.list::<KmsKey>().unwrap() {
         if let KeyState::PendingDeletion(at) = &mut key.record.state {
@@ -20,12 +20,12 @@ fn pass_days(kms: &Kms, days: u64) -> usize {
         }
         at_once(kms.catalog.commit(Txn::new().put(&key.id, &key.record))).unwrap();
     }
-    let sessions = Sessions {
+    let sessions = NodeSessions {
         leader: "us-east-1a-1".parse().unwrap(),
         term: 1,
         sessions: Vec::new(),
     };
-    let roster = Roster::new(view, sessions, Default::default()).unwrap();
+    let roster = NodeRoster::new(view, sessions, Default::default()).unwrap();
     let plans = KeyController.plans(view, roster).unwrap();
     for plan in &plans {
         at_once(kms.catalog.commit(plan.txn.clone())).unwrap();
@@ -48,7 +48,7 @@ fn each_operation_needs_the_key_states_that_aws_lists() {
     for (operations, expected) in table {
         for operation in operations {
             let codes = ["EnableKey", "DisableKey", "ScheduleKeyDeletion"].map(|change| {
-                let kms = Kms::new();
+                let kms = TestClient::new();
                 let key = kms.key();
                 let body = json!({
                     "KeyId": key, "TargetKeyId": key, "DestinationKeyId": kms.key(), "Plaintext": X,
@@ -65,7 +65,7 @@ fn each_operation_needs_the_key_states_that_aws_lists() {
 
 #[test]
 fn a_cancelled_deletion_leaves_the_key_disabled() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     let key = kms.key();
     let named = json!({"KeyId": key, "Plaintext": X});
     let blob = kms.encrypted(&key);
@@ -89,7 +89,7 @@ fn a_cancelled_deletion_leaves_the_key_disabled() {
 
 #[test]
 fn a_key_is_deleted_after_its_window_and_locks_its_resources_for_good() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     let key = kms.key();
     let blob = kms.encrypted(&key);
     kms.alias("alias/doomed", &key);
@@ -99,14 +99,16 @@ fn a_key_is_deleted_after_its_window_and_locks_its_resources_for_good() {
     );
     assert_eq!([6, 1].map(|days| pass_days(&kms, days)), [0, 1]);
     assert_eq!(kms.code("Decrypt", &blob), "NotFound");
-    let lock = Lock::of(kms.catalog.view(), Some(&key)).unwrap().unwrap();
-    assert_eq!(lock.cause, LockCause::Deleted);
+    let lock = UnusableKeyRecord::of(kms.catalog.view(), Some(&key))
+        .unwrap()
+        .unwrap();
+    assert_eq!(lock.cause, UnusableKeyCause::Deleted);
     kms.alias("alias/doomed", &kms.key());
 }
 
 #[test]
 fn an_enabled_key_rotates_once_a_year_and_still_decrypts() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     let key = kms.key();
     let named = json!({"KeyId": key});
     let blob = kms.encrypted(&key);
@@ -127,7 +129,7 @@ fn an_enabled_key_rotates_once_a_year_and_still_decrypts() {
 
 #[test]
 fn a_resource_binds_to_the_arn_of_a_usable_key_or_to_a_foreign_name() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     let key = kms.key();
     let view = kms.catalog.view();
     kms.alias("alias/shop", &key);
@@ -141,7 +143,7 @@ fn a_resource_binds_to_the_arn_of_a_usable_key_or_to_a_foreign_name() {
 
 #[test]
 fn a_key_has_four_names_and_an_alias_can_move() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     let key = kms.key();
     let other = kms.key();
     kms.alias("alias/a/b", &key);
@@ -171,7 +173,7 @@ fn a_key_has_four_names_and_an_alias_can_move() {
 
 #[test]
 fn tags_are_added_and_removed_by_their_keys() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     let made = kms.ok(
         "CreateKey",
         &json!({"Tags": [{"TagKey": "a", "TagValue": "1"}]}),
@@ -188,7 +190,7 @@ fn tags_are_added_and_removed_by_their_keys() {
 
 #[test]
 fn pages_list_each_key_once() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     let count = [kms.key(), kms.key(), kms.key()].len();
     let all = kms.ok("ListKeys", &json!({}));
     let mut page = Value::Null;

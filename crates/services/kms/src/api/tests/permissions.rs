@@ -2,21 +2,21 @@
 
 use serde_json::json;
 
-use quorate_wire::access::Need;
+use quorate_wire::access::RequiredPermission;
 
-use super::client::Kms;
-use crate::Via;
+use super::client::TestClient;
+use crate::CallingService;
 
 const APP: &str = "arn:aws:iam::123456789012:user/app";
 
-fn condition<'a>(need: &'a Need, name: &str) -> Option<&'a str> {
+fn condition<'a>(need: &'a RequiredPermission, name: &str) -> Option<&'a str> {
     let found = need.keys.iter().find(|it| it.0.eq_ignore_ascii_case(name));
     found.map(|it| it.1.as_str())
 }
 
 #[test]
 fn a_call_needs_a_permission_on_each_key_that_it_touches() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     let own = kms.key();
     let other = kms.key();
     kms.alias("alias/own", &own);
@@ -48,16 +48,20 @@ fn a_call_needs_a_permission_on_each_key_that_it_touches() {
 
 #[test]
 fn policies_see_the_context_the_alias_and_the_calling_service() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     kms.alias("alias/own", &kms.key());
     let body = json!({"KeyId": "alias/own", "EncryptionContext": {"tenant": "a"}});
     let direct = kms.needs("Encrypt", &body);
-    let via = Via {
+    let via = CallingService {
         service: "rds",
         context: &[("tenant", "b")],
     };
     let attach = via
-        .needs(kms.catalog.view(), Some("alias/own"), Via::ATTACH)
+        .needs(
+            kms.catalog.view(),
+            Some("alias/own"),
+            CallingService::ATTACH,
+        )
         .unwrap();
     for (name, expected) in [
         ("kms:EncryptionContext:tenant", [Some("a"), Some("b")]),
@@ -79,7 +83,7 @@ fn policies_see_the_context_the_alias_and_the_calling_service() {
 
 #[test]
 fn a_named_grant_is_made_once_outlives_a_new_policy_and_ends_by_its_token() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     let key = kms.key();
     let mut requested =
         json!({"KeyId": key, "Name": "one", "GranteePrincipal": APP, "Operations": ["Encrypt"]});
@@ -109,7 +113,7 @@ fn a_named_grant_is_made_once_outlives_a_new_policy_and_ends_by_its_token() {
 
 #[test]
 fn a_grant_takes_no_wildcard_variable_or_management_operation() {
-    let kms = Kms::new();
+    let kms = TestClient::new();
     for (member, value) in [
         ("GranteePrincipal", json!("*")),
         ("RetiringPrincipal", json!("*")),

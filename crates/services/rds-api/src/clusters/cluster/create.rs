@@ -3,31 +3,32 @@
 use std::collections::BTreeMap;
 
 use quorate_base::{Epoch, UnixMillis, ZoneName};
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{
     Cluster, ClusterEndpoints, ClusterSettings, ClusterStatus, ClusterUpgrades,
     PendingClusterChanges,
 };
-use quorate_rds::clusters::records;
+use quorate_rds::clusters::transitions;
 use quorate_rds::decide::upgrade::default_group;
-use quorate_rds::model::Access;
-use quorate_rds::model::{Desired, Instance, Tag, id_of_cluster};
-use quorate_rds::offerings::{AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, Program};
+use quorate_rds::model::ClientAccess;
+use quorate_rds::model::{DesiredState, Instance, Tag, id_of_cluster};
+use quorate_rds::offerings::{AURORA_MYSQL, AURORA_POSTGRESQL, ApiEngine, EngineProgram};
 
-use crate::clusters::cluster::shape;
+use crate::clusters::cluster::xml;
 use crate::clusters::restore::create_replica;
-use crate::clusters::{capacity, parameter_group, serverless};
-use crate::engines::Engines;
+use crate::clusters::{host_check, parameter_group, serverless};
+use crate::engines::AvailableEngines;
 use crate::instance::create::master;
-use crate::instance::{check, tokens, window};
-use crate::master_secret::NewSecret;
-use crate::members::AURORA_CLUSTERS;
+use crate::instance::{iam_auth, time_windows, validation};
+use crate::master_secret::NewMasterSecret;
+use crate::request_params::AURORA_CLUSTERS;
 use crate::{
-    Context, RdsError, Reply, Result, identifier, migration, ports, recorded, subnet_group,
+    RdsError, Reply, RequestContext, Result, identifier, ports, restore_upgrade, stored_options,
+    subnet_group,
 };
 
 /// `CreateDBCluster`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     if let Some(source) = params.text("ReplicationSourceIdentifier") {
         return create_replica(context, source).await;
@@ -37,13 +38,13 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     let (settings, secret) = settings(context, params.text("EngineVersion")).await?;
     check_free(context, &id).await?;
     let cluster = intent(context, settings, tags)?;
-    let with_secret = || async { Ok(NewSecret::insert(secret.as_ref(), Txn::new())) };
+    let with_secret = || async { Ok(NewMasterSecret::insert(secret.as_ref(), Txn::new())) };
     insert(context, &id, &cluster, with_secret).await
 }
 
 /// Writes a new cluster with its endpoints, and describes it. `begin` creates the initial transaction, again for each retry.
 pub(crate) async fn insert<F: Future<Output = Result<Txn>>>(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     id: &str,
     cluster: &Cluster,
     begin: impl Fn() -> F,
@@ -60,17 +61,17 @@ pub(crate) async fn insert<F: Future<Output = Result<Txn>>>(
             .require_absent::<Instance>(&id_of_cluster(id));
         let group = parameter_group::named(context, &cluster.settings.parameter_group).await?;
         let (_, _, subnets) = subnet_group::find(context, &cluster.settings.subnet_group).await?;
-        let txn = records::insertion(txn.hold(&group.stored).hold(&subnets), id, cluster);
+        let txn = transitions::insertion(txn.hold(&group.stored).hold(&subnets), id, cluster);
         let txn = ports::claim_of_cluster(context, txn, id, cluster).await?;
         context.commit(txn).await?;
-        Ok(vec![shape::db_cluster(context, id, cluster)])
+        Ok(vec![xml::db_cluster(context, id, cluster)])
     })
     .await
 }
 
 /// Refuses an identifier that is in use, or promised to a cluster that is being renamed.
-pub(crate) async fn check_free(context: &Context<'_>, id: &str) -> Result<()> {
-    let clusters: Vec<Stored<Cluster>> = context.list().await?;
+pub(crate) async fn check_free(context: &RequestContext<'_>, id: &str) -> Result<()> {
+    let clusters: Vec<StoredRecord<Cluster>> = context.list().await?;
     let taken = clusters
         .iter()
         .any(|cluster| cluster.id == id || cluster.record.pending.new_id.as_deref() == Some(id));
@@ -83,7 +84,7 @@ pub(crate) async fn check_free(context: &Context<'_>, id: &str) -> Result<()> {
 
 /// The record of a cluster that is to be made, with addresses reserved for its endpoints.
 pub(crate) fn intent(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     settings: ClusterSettings,
     tags: Vec<Tag>,
 ) -> Result<Cluster> {
@@ -98,7 +99,7 @@ pub(crate) fn intent(
         settings,
         pending: PendingClusterChanges::default(),
         order: None,
-        desired: Desired::Running,
+        desired: DesiredState::Running,
         status: ClusterStatus::Creating,
         status_detail: None,
         endpoints,
@@ -119,7 +120,7 @@ pub(crate) fn intent(
         unrepeatable_at: None,
         instance_snapshot: None,
         key_lock: None,
-        access: Access::Open,
+        access: ClientAccess::Open,
         global: None,
         first_resource_id: None,
         members: BTreeMap::new(),
@@ -128,9 +129,9 @@ pub(crate) fn intent(
 
 /// Reads and validates all settings in a request for a new cluster.
 pub(crate) async fn settings(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     version: Option<&str>,
-) -> Result<(ClusterSettings, Option<NewSecret>)> {
+) -> Result<(ClusterSettings, Option<NewMasterSecret>)> {
     let params = &context.params;
     let requested = params.required("Engine")?;
     let clusters = ApiEngine::find(requested).filter(|engine| engine.is_clusters());
@@ -139,13 +140,13 @@ pub(crate) async fn settings(
             "Invalid DB engine: {requested}. Clusters of this installation have: {AURORA_MYSQL}, {AURORA_POSTGRESQL}"
         ))
     })?;
-    let engines = Engines::read(context).await?;
+    let engines = AvailableEngines::read(context).await?;
     let engine_version = engines.resolve(context, engine, version)?;
-    let program = Program::of_version(&engine_version);
+    let program = EngineProgram::of_version(&engine_version);
     let master = master(context, program, "cluster")?;
     let database_name = params.text("DatabaseName");
     database_name
-        .map(|name| check::db_name(program, name))
+        .map(|name| validation::db_name(program, name))
         .transpose()?;
     let mut settings = ClusterSettings {
         engine: engine.name().to_owned(),
@@ -155,7 +156,7 @@ pub(crate) async fn settings(
         master_verifier: master.verifier,
         database_name: database_name.map(str::to_owned),
         port_asked: program.port_default(),
-        has_later_defaults: migration::earlier_node(context).await?.is_none(),
+        has_later_defaults: restore_upgrade::earlier_node(context).await?.is_none(),
         has_aurora_tls_default: true,
         master_secret: master.secret.as_ref().map(|secret| secret.id.clone()),
         ..ClusterSettings::default()
@@ -167,29 +168,32 @@ pub(crate) async fn settings(
 
 /// Sets a new or restored cluster's subnet group, parameter group, zones, windows and port from the request. As at AWS, a restored
 /// cluster does not inherit its source's groups.
-pub(crate) async fn complete(context: &Context<'_>, settings: &mut ClusterSettings) -> Result<()> {
+pub(crate) async fn complete(
+    context: &RequestContext<'_>,
+    settings: &mut ClusterSettings,
+) -> Result<()> {
     let params = &context.params;
     let engine = &settings.engine;
     let version = &settings.engine_version;
     let name = params.text_or("DBSubnetGroupName", subnet_group::DEFAULT_GROUP);
     let (name, subnets, _) = subnet_group::find(context, name).await?;
     settings.subnet_group = name;
-    settings.zones = zones(context, |text| check::zone(context, &subnets, text))?;
-    capacity::check(context, version, None).await?;
+    settings.zones = zones(context, |text| validation::zone(context, &subnets, text))?;
+    host_check::check(context, version, None).await?;
     let default = default_group(engine, version);
     let name = params.text_or("DBClusterParameterGroupName", &default);
     let group = parameter_group::for_version(context, name, engine, version).await?;
     settings.parameter_group = group.name;
-    tokens::check(context, version).await?;
-    settings.port_asked = check::port(params, "Port")?.unwrap_or(settings.port_asked);
-    recorded::change(context, engine, &mut settings.recorded)?;
+    iam_auth::check(context, version).await?;
+    settings.port_asked = validation::port(params, "Port")?.unwrap_or(settings.port_asked);
+    stored_options::change(context, engine, &mut settings.recorded)?;
     serverless::change(context, settings).await?;
-    window::change(context, settings)
+    time_windows::change(context, settings)
 }
 
 /// The Availability Zones that the request names for a cluster, or all zones of the region if it names none.
 pub(crate) fn zones(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     check: impl Fn(&str) -> Result<ZoneName>,
 ) -> Result<Vec<ZoneName>> {
     let requested = context.params.list("AvailabilityZones", "AvailabilityZone");

@@ -1,20 +1,20 @@
 //! `DeleteDBCluster`.
 
-use quorate_control::{Stored, Txn, retry};
-use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesired};
-use quorate_rds::clusters::records;
-use quorate_rds::model::{Desired, KeyLock, Status};
+use quorate_control::{StoredRecord, Txn, retry};
+use quorate_rds::clusters::model::{Cluster, ClusterStatus, MemberDesiredState};
+use quorate_rds::clusters::transitions;
+use quorate_rds::model::{DesiredState, InstanceStatus, KmsKeyLock};
 
-use crate::clusters::cluster::{find, shape};
+use crate::clusters::cluster::{find, xml};
 use crate::clusters::restore::replicas_of;
 use crate::clusters::snapshot;
 use crate::global::require_no_member;
-use crate::{Context, RdsError, Reply, Result, refused};
+use crate::{RdsError, Reply, RequestContext, Result, refused};
 
 const SNAPSHOT: &str = "FinalDBSnapshotIdentifier";
 
 /// `DeleteDBCluster`. The final snapshot is taken once the members are deleted, and the cluster is removed after it.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = params.required("DBClusterIdentifier")?;
     let skip_snapshot = params.flag("SkipFinalSnapshot")?;
@@ -34,16 +34,19 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
         if let Some(name) = snapshot {
             (_, _, txn) = snapshot::intent(context, &stored, (SNAPSHOT, name), &[], true).await?;
         }
-        let txn = records::change_in(txn, &stored, &cluster);
+        let txn = transitions::change_in(txn, &stored, &cluster);
         context.commit(txn).await?;
-        Ok(vec![shape::db_cluster(context, &stored.id, &cluster)])
+        Ok(vec![xml::db_cluster(context, &stored.id, &cluster)])
     })
     .await
 }
 
 /// Refuses to delete a cluster that has replicas, which depend on its log.
-async fn require_no_replicas(context: &Context<'_>, stored: &Stored<Cluster>) -> Result<()> {
-    let clusters: Vec<Stored<Cluster>> = context.list().await?;
+async fn require_no_replicas(
+    context: &RequestContext<'_>,
+    stored: &StoredRecord<Cluster>,
+) -> Result<()> {
+    let clusters: Vec<StoredRecord<Cluster>> = context.list().await?;
     let followers = context.list().await?;
     let replicas: Vec<&str> = replicas_of(&stored.record, &clusters, &followers).collect();
     if replicas.is_empty() {
@@ -58,20 +61,20 @@ async fn require_no_replicas(context: &Context<'_>, stored: &Stored<Cluster>) ->
 
 /// The cluster's record marked for deletion, or the reason that it cannot be deleted.
 pub(crate) fn deleted(
-    stored: &Stored<Cluster>,
+    stored: &StoredRecord<Cluster>,
     skip_snapshot: bool,
     snapshot: Option<&str>,
     with_members: bool,
 ) -> Result<Cluster> {
     let mut cluster = stored.record.clone();
-    if cluster.desired == Desired::Deleted {
+    if cluster.desired == DesiredState::Deleted {
         return Err(RdsError::InvalidClusterState(format!(
             "Cluster {} is already being deleted.",
             stored.id
         )));
     }
     check_snapshot(skip_snapshot, snapshot)?;
-    if cluster.settings.deletion_protection && KeyLock::keeps_protection(cluster.key_lock) {
+    if cluster.settings.deletion_protection && KmsKeyLock::keeps_protection(cluster.key_lock) {
         return refused(
             "Cannot delete protected Cluster, please disable deletion protection and try again.",
         );
@@ -79,12 +82,12 @@ pub(crate) fn deleted(
     // Delete auto scaling's readers with the cluster: a CloudFormation stack does not know them, and could not delete them first.
     let goes = |name: &str| with_members || name.starts_with("application-autoscaling-");
     for (_, member) in cluster.members.iter_mut().filter(|(name, _)| goes(name)) {
-        member.desired = MemberDesired::Deleted;
-        member.status = Status::Deleting;
+        member.desired = MemberDesiredState::Deleted;
+        member.status = InstanceStatus::Deleting;
         member.order = None;
     }
     let mut members = cluster.members.values();
-    if members.any(|member| member.desired != MemberDesired::Deleted) {
+    if members.any(|member| member.desired != MemberDesiredState::Deleted) {
         return Err(RdsError::InvalidClusterState(String::from(
             "Cluster cannot be deleted, it still contains DB instances in non-deleting state.",
         )));
@@ -95,7 +98,7 @@ pub(crate) fn deleted(
             stored.id
         )));
     }
-    cluster.desired = Desired::Deleted;
+    cluster.desired = DesiredState::Deleted;
     cluster.status = ClusterStatus::Deleting;
     cluster.order = None;
     Ok(cluster)

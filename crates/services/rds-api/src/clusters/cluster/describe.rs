@@ -1,19 +1,19 @@
 //! `DescribeDBClusters`.
 
 use quorate_base::UnixMillis;
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::Cluster;
 use quorate_rds::model::{Instance, cluster_named};
 use quorate_wire::page::PageRequest;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::backup::Backups as InstanceBackups;
-use crate::clusters::backup::Backups;
-use crate::clusters::cluster::{id_of, shape};
+use crate::backup::InstanceBackupRecords as InstanceBackups;
+use crate::clusters::backup::ClusterBackupRecords;
+use crate::clusters::cluster::{id_of, xml};
 use crate::clusters::multi_az;
-use crate::filter::Filters;
-use crate::instance::Fleet;
-use crate::{Context, RdsError, Reply, Result};
+use crate::filter::DescribeFilters;
+use crate::instance::DatabaseInventory;
+use crate::{RdsError, Reply, RequestContext, Result};
 
 const FILTERS: [&str; 5] = [
     "clone-group-id",
@@ -29,13 +29,13 @@ struct ClusterView {
     resource_id: String,
     engine: String,
     clone_group: Option<String>,
-    element: Element,
+    element: XmlElement,
 }
 
 /// `DescribeDBClusters`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let page = PageRequest::read(&context.params)?;
-    let filters = Filters::read(&context.params, &FILTERS)?;
+    let filters = DescribeFilters::read(&context.params, &FILTERS)?;
     let mut listed = of_aurora(context).await?;
     listed.extend(of_multi_az(context).await?);
     listed.sort_by(|a, b| a.id.cmp(&b.id));
@@ -60,12 +60,12 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     Ok(page.into_result("DBClusters", |cluster| cluster.element))
 }
 
-async fn of_aurora(context: &Context<'_>) -> Result<Vec<ClusterView>> {
-    let all: Vec<Stored<Cluster>> = context.list().await?;
+async fn of_aurora(context: &RequestContext<'_>) -> Result<Vec<ClusterView>> {
+    let all: Vec<StoredRecord<Cluster>> = context.list().await?;
     let followers = context.list().await?;
-    let backups = Backups::read(context).await?;
-    let show = |Stored { id, record, .. }: &Stored<Cluster>| {
-        let element = shape::db_cluster_among(context, id, record, &all, &followers);
+    let backups = ClusterBackupRecords::read(context).await?;
+    let show = |StoredRecord { id, record, .. }: &StoredRecord<Cluster>| {
+        let element = xml::db_cluster_among(context, id, record, &all, &followers);
         let restorable = backups.restorable(record, UnixMillis::now());
         let earliest = restorable.first().map(|stretch| stretch.earliest);
         let latest = restorable.last().map(|stretch| stretch.latest);
@@ -82,10 +82,10 @@ async fn of_aurora(context: &Context<'_>) -> Result<Vec<ClusterView>> {
     Ok(all.iter().map(show).collect())
 }
 
-async fn of_multi_az(context: &Context<'_>) -> Result<Vec<ClusterView>> {
-    let fleet = Fleet::read(context).await?;
-    let backups = InstanceBackups::seen(context)?;
-    let show = |Stored { id, record, .. }: &Stored<Instance>| {
+async fn of_multi_az(context: &RequestContext<'_>) -> Result<Vec<ClusterView>> {
+    let fleet = DatabaseInventory::read(context).await?;
+    let backups = InstanceBackups::from_view(context)?;
+    let show = |StoredRecord { id, record, .. }: &StoredRecord<Instance>| {
         let name = cluster_named(id)?;
         let (earliest, latest) = backups
             .window(&record.resource_id, &record.settings)

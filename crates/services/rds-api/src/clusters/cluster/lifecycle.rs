@@ -1,19 +1,19 @@
 //! `FailoverDBCluster`, `StopDBCluster`, `StartDBCluster` and `RebootDBCluster`. Each records a status and a request, which the
 //! controller carries out.
 
-use quorate_control::Stored;
-use quorate_rds::clusters::model::{Cluster, ClusterOrder, ClusterStatus};
+use quorate_control::StoredRecord;
+use quorate_rds::clusters::model::{Cluster, ClusterOperation, ClusterStatus};
 
 use crate::clusters::cluster::find;
-use crate::clusters::cluster::read::{change, change_with_view};
+use crate::clusters::cluster::lookup::{change, change_with_view};
 use crate::global::require_no_member;
-use crate::instance::fleet;
-use crate::{Context, RdsError, Reply, Result};
+use crate::instance::inventory;
+use crate::{RdsError, Reply, RequestContext, Result};
 
 /// `FailoverDBCluster`.
-pub(crate) async fn failover(context: &Context<'_>) -> Reply {
+pub(crate) async fn failover(context: &RequestContext<'_>) -> Reply {
     let target = context.params.text("TargetDBInstanceIdentifier");
-    let target = target.map(|name| fleet::id_of(context, name));
+    let target = target.map(|name| inventory::id_of(context, name));
     change(context, |stored| {
         require_available(stored)?;
         let mut cluster = stored.record.clone();
@@ -42,7 +42,7 @@ pub(crate) async fn failover(context: &Context<'_>) -> Reply {
             }
             _ => {}
         }
-        cluster.order = Some(ClusterOrder::Failover { to: target.clone() });
+        cluster.order = Some(ClusterOperation::Failover { to: target.clone() });
         cluster.status = ClusterStatus::FailingOver;
         Ok(cluster)
     })
@@ -50,8 +50,8 @@ pub(crate) async fn failover(context: &Context<'_>) -> Reply {
 }
 
 /// `StopDBCluster`. As at AWS, the response shows the status from before the call.
-pub(crate) async fn stop(context: &Context<'_>) -> Reply {
-    let decide = |stored: &Stored<Cluster>| {
+pub(crate) async fn stop(context: &RequestContext<'_>) -> Reply {
+    let decide = |stored: &StoredRecord<Cluster>| {
         require_available(stored)?;
         let mut cluster = stored.record.clone();
         require_no_member(&cluster)?;
@@ -65,7 +65,7 @@ pub(crate) async fn stop(context: &Context<'_>) -> Reply {
 }
 
 /// `StartDBCluster`.
-pub(crate) async fn start(context: &Context<'_>) -> Reply {
+pub(crate) async fn start(context: &RequestContext<'_>) -> Reply {
     change(context, |stored| {
         let mut cluster = stored.record.clone();
         if cluster.status != ClusterStatus::Stopped {
@@ -79,7 +79,7 @@ pub(crate) async fn start(context: &Context<'_>) -> Reply {
 }
 
 /// `RebootDBCluster`, which applies only to Multi-AZ DB clusters, not to Aurora.
-pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
+pub(crate) async fn reboot(context: &RequestContext<'_>) -> Reply {
     find(context, context.params.required("DBClusterIdentifier")?).await?;
     Err(RdsError::InvalidClusterState(String::from(
         "RebootDBCluster isn't supported for Aurora DB clusters: reboot their DB instances with RebootDBInstance.",
@@ -87,14 +87,14 @@ pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
 }
 
 /// Refuses a cluster that has an operation in progress.
-pub(crate) fn require_available(stored: &Stored<Cluster>) -> Result<()> {
+pub(crate) fn require_available(stored: &StoredRecord<Cluster>) -> Result<()> {
     if stored.record.status == ClusterStatus::Available {
         return Ok(());
     }
     Err(wrong_status(stored, "available"))
 }
 
-fn wrong_status(stored: &Stored<Cluster>, expected: &str) -> RdsError {
+fn wrong_status(stored: &StoredRecord<Cluster>, expected: &str) -> RdsError {
     RdsError::InvalidClusterState(format!(
         "DbCluster {} is in {} state but expected it to be one of {expected}.",
         stored.id,

@@ -2,25 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use quorate_control::{EndpointAddress, Stored, Txn, retry};
+use quorate_control::{EndpointAddress, StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{Cluster, ClusterStatus, ClusterUpgrade};
-use quorate_rds::clusters::records::{self, writer_endpoint_id};
+use quorate_rds::clusters::transitions::{self, writer_endpoint_id};
 use quorate_rds::model::PasswordVerifier;
-use quorate_rds::offerings::{Program, version_asked};
+use quorate_rds::offerings::{EngineProgram, version_asked};
 
 use crate::clusters::cluster::create::check_free;
 use crate::clusters::cluster::lifecycle::require_available;
-use crate::clusters::cluster::{find, minor_upgrade, shape, upgrade};
+use crate::clusters::cluster::{find, major_upgrade, minor_upgrade, xml};
 use crate::clusters::{parameter_group, serverless};
 use crate::global::require_no_member;
-use crate::instance::{Fleet, check, tokens, window};
-use crate::master_secret::MasterChange;
-use crate::members::AURORA_CLUSTERS;
-use crate::{Context, RdsError, Reply, Result, identifier, ports, recorded};
+use crate::instance::{DatabaseInventory, iam_auth, time_windows, validation};
+use crate::master_secret::MasterPasswordChange;
+use crate::request_params::AURORA_CLUSTERS;
+use crate::{RdsError, Reply, RequestContext, Result, identifier, ports, stored_options};
 
 /// The parameters of a `ModifyDBCluster` request that can be validated without reading the cluster.
 #[derive(Clone, Default)]
-struct ModifyRequest {
+struct ModifyClusterRequest {
     apply_now: bool,
     password: Option<String>,
     endpoint: Option<EndpointAddress>,
@@ -36,12 +36,12 @@ struct ModifyRequest {
 }
 
 /// `ModifyDBCluster`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = params.required("DBClusterIdentifier")?;
     let mut wanted = requested(context)?;
-    if let Some(port) = check::port(params, "Port")? {
-        let Stored { id, record, .. } = find(context, name).await?;
+    if let Some(port) = validation::port(params, "Port")? {
+        let StoredRecord { id, record, .. } = find(context, name).await?;
         let cluster = record;
         let present = cluster.endpoints.writer;
         let pending = cluster.pending.endpoint;
@@ -49,19 +49,19 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
         wanted.other_endpoints = ports::others_of_cluster(context, &id, &cluster, port);
     }
     let version = find(context, name).await?.record.settings.engine_version;
-    tokens::check(context, &version).await?;
+    iam_auth::check(context, &version).await?;
     retry(|| async {
         let stored = find(context, name).await?;
         require_available(&stored)?;
         let mut wanted = wanted.clone();
         let mut groups = Txn::new();
-        let view = Stored {
+        let view = StoredRecord {
             record: stored.record.as_restored(),
             ..stored.clone()
         };
-        if upgrade::is_relabelled(context, &view.record).await? {
+        if major_upgrade::is_relabelled(context, &view.record).await? {
             wanted.stands_in = true;
-        } else if let Some((upgrade, held)) = upgrade::requested(context, &view).await? {
+        } else if let Some((upgrade, held)) = major_upgrade::requested(context, &view).await? {
             // The version and parameter group change only after the major upgrade has converted the data.
             (wanted.engine_version, wanted.parameter_group) = (None, None);
             (wanted.upgrade, groups) = (Some(upgrade), held);
@@ -69,10 +69,10 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
             (wanted.engine_version, wanted.minor_version) = (None, Some(version));
         }
         let settings = &stored.record.settings;
-        let program = Program::of_version(&settings.engine_version);
+        let program = EngineProgram::of_version(&settings.engine_version);
         let master = ("cluster", settings.master_username.as_str());
         let secret = settings.master_secret.as_ref();
-        let master = MasterChange::requested(context, secret, master, program).await?;
+        let master = MasterPasswordChange::requested(context, secret, master, program).await?;
         if master.secret.is_some() {
             require_no_member(&stored.record)?;
         }
@@ -84,45 +84,45 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
                 stored.id
             )));
         }
-        let txn = master.add_to(refer(context, groups, &view, &wanted).await?);
+        let txn = master.add_to(resolve_references(context, groups, &view, &wanted).await?);
         let mut cluster = stored.record.clone();
         let settings = &mut cluster.settings;
         let pending = &mut cluster.pending;
         AURORA_CLUSTERS.modify(&context.request, settings, pending)?;
-        recorded::change(context, &settings.engine, &mut settings.recorded)?;
-        window::change(context, settings)?;
+        stored_options::change(context, &settings.engine, &mut settings.recorded)?;
+        time_windows::change(context, settings)?;
         serverless::change(context, settings).await?;
         settings.master_secret = master.secret;
         plan(&wanted, verifier, &mut cluster);
-        let txn = records::change_in(txn, &stored, &cluster);
+        let txn = transitions::change_in(txn, &stored, &cluster);
         context.commit(txn).await?;
-        Ok(vec![shape::db_cluster(context, &stored.id, &cluster)])
+        Ok(vec![xml::db_cluster(context, &stored.id, &cluster)])
     })
     .await
 }
 
-fn requested(context: &Context<'_>) -> Result<ModifyRequest> {
+fn requested(context: &RequestContext<'_>) -> Result<ModifyClusterRequest> {
     let params = &context.params;
     let password = params.text("MasterUserPassword");
-    password.map(check::password).transpose()?;
+    password.map(validation::password).transpose()?;
     let new_id = identifier::other_id(params, "NewDBClusterIdentifier")?;
     let text = |name: &str| params.text(name).map(str::to_owned);
-    Ok(ModifyRequest {
+    Ok(ModifyClusterRequest {
         apply_now: params.flag("ApplyImmediately")?,
         password: password.map(str::to_owned),
         new_id,
         parameter_group: text("DBClusterParameterGroupName"),
         engine_version: text("EngineVersion"),
-        ..ModifyRequest::default()
+        ..ModifyClusterRequest::default()
     })
 }
 
 /// Validates the request's references to other records, and returns the transaction conditions that keep them valid.
-async fn refer(
-    context: &Context<'_>,
+async fn resolve_references(
+    context: &RequestContext<'_>,
     mut txn: Txn,
-    stored: &Stored<Cluster>,
-    requested: &ModifyRequest,
+    stored: &StoredRecord<Cluster>,
+    requested: &ModifyClusterRequest,
 ) -> Result<Txn> {
     let cluster = &stored.record;
     if let Some(name) = &requested.parameter_group {
@@ -140,14 +140,18 @@ async fn refer(
     }
     if let Some(at) = requested.endpoint {
         let own = writer_endpoint_id(&stored.id);
-        let fleet = Fleet::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
         txn = ports::claim_other(context, &fleet, txn, &own, at).await?;
     }
     Ok(txn)
 }
 
 /// Applies the immediate changes to the cluster's settings, and makes the rest pending.
-fn plan(requested: &ModifyRequest, verifier: Option<PasswordVerifier>, record: &mut Cluster) {
+fn plan(
+    requested: &ModifyClusterRequest,
+    verifier: Option<PasswordVerifier>,
+    record: &mut Cluster,
+) {
     let settings = &mut record.settings;
     if let Some(version) = &requested.engine_version {
         settings.version_asked = version_asked(&settings.engine_version, Some(version))

@@ -3,24 +3,24 @@
 use std::collections::BTreeSet;
 
 use quorate_base::UnixMillis;
-use quorate_control::{Endpoint, Stored, Txn, retry};
+use quorate_control::{Endpoint, StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{
     Cluster, CustomEndpoint, CustomEndpointKind, CustomEndpointMembers,
 };
-use quorate_rds::clusters::records::{self, custom_endpoint_id};
-use quorate_wire::query::Params;
+use quorate_rds::clusters::transitions::{self, custom_endpoint_id};
+use quorate_wire::query::QueryParams;
 
 use crate::clusters::cluster;
 use crate::clusters::cluster::lifecycle::require_available;
-use crate::clusters::endpoint::shape;
-use crate::{Context, RdsError, Reply, Result, identifier, invalid, ports, refused};
+use crate::clusters::endpoint::xml;
+use crate::{RdsError, Reply, RequestContext, Result, identifier, invalid, ports, refused};
 
 /// AWS's quota of custom endpoints per cluster.
 const PER_CLUSTER_MAX: usize = 5;
 const ID: &str = "DBClusterEndpointIdentifier";
 
 /// `CreateDBClusterEndpoint`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = identifier::new_id(params, ID)?;
     let cluster_name = params.required("DBClusterIdentifier")?;
@@ -57,19 +57,17 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
             .custom
             .insert(name.clone(), endpoint.clone());
         let txn = Txn::new().require_absent::<Endpoint>(&custom_endpoint_id(&name));
-        let txn = records::change_in(txn, &stored, &record);
+        let txn = transitions::change_in(txn, &stored, &record);
         let txn = ports::claim_of_cluster(context, txn, &stored.id, &record).await?;
         context.commit(txn).await?;
         Ok(stored)
     })
     .await?;
-    Ok(shape::custom(
-        context, &cluster, &name, &endpoint, "creating",
-    ))
+    Ok(xml::custom(context, &cluster, &name, &endpoint, "creating"))
 }
 
 /// `ModifyDBClusterEndpoint`.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let kind = params.text("EndpointType").map(kind).transpose()?;
     let members = members(params)?;
@@ -89,7 +87,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
 }
 
 /// `DeleteDBClusterEndpoint`.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     change(context, "deleting", |record, name| {
         record.endpoints.custom.remove(name);
         Ok(())
@@ -100,7 +98,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
 /// Applies `edit` to the cluster of the request's custom endpoint, commits it, and describes the endpoint. A deleted endpoint is
 /// described as it was.
 async fn change(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     status: &str,
     edit: impl Fn(&mut Cluster, &str) -> Result<()> + Sync,
 ) -> Reply {
@@ -110,8 +108,8 @@ async fn change(
         let mut record = stored.record.clone();
         edit(&mut record, &name)?;
         let after = record.endpoints.custom.get(&name).unwrap_or(&before);
-        let view = shape::custom(context, &stored, &name, after, status);
-        let txn = records::change(&stored, &record);
+        let view = xml::custom(context, &stored, &name, after, status);
+        let txn = transitions::change(&stored, &record);
         context.commit(txn).await?;
         Ok(view)
     })
@@ -119,8 +117,11 @@ async fn change(
 }
 
 /// A custom endpoint with its cluster.
-async fn find(context: &Context<'_>, name: &str) -> Result<(Stored<Cluster>, CustomEndpoint)> {
-    let clusters: Vec<Stored<Cluster>> = context.list().await?;
+async fn find(
+    context: &RequestContext<'_>,
+    name: &str,
+) -> Result<(StoredRecord<Cluster>, CustomEndpoint)> {
+    let clusters: Vec<StoredRecord<Cluster>> = context.list().await?;
     let mut found = clusters.into_iter().filter_map(|stored| {
         let endpoint = stored.record.endpoints.custom.get(name)?.clone();
         Some((stored, endpoint))
@@ -145,7 +146,7 @@ fn everybody() -> CustomEndpointMembers {
 }
 
 /// Reads a custom endpoint's `StaticMembers` or `ExcludedMembers` from the request; none if it has neither.
-fn members(params: &Params<'_>) -> Result<Option<CustomEndpointMembers>> {
+fn members(params: &QueryParams<'_>) -> Result<Option<CustomEndpointMembers>> {
     let names = |list: &str| -> Option<BTreeSet<String>> {
         let names = params.texts(list, "member")?.into_iter();
         let names: BTreeSet<String> = names.map(str::to_ascii_lowercase).collect();

@@ -1,14 +1,14 @@
 //! `DescribeDBClusterEndpoints`.
 
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::Cluster;
 use quorate_wire::page::PageRequest;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
 use crate::clusters::cluster;
-use crate::clusters::endpoint::shape;
-use crate::filter::Filters;
-use crate::{Context, Reply};
+use crate::clusters::endpoint::xml;
+use crate::filter::DescribeFilters;
+use crate::{Reply, RequestContext};
 
 const FILTERS: [&str; 4] = [
     "db-cluster-endpoint-custom-type",
@@ -24,15 +24,15 @@ struct EndpointView {
     id: Option<String>,
     kind: &'static str,
     custom_kind: Option<&'static str>,
-    fields: Vec<Element>,
+    fields: Vec<XmlElement>,
 }
 
 /// `DescribeDBClusterEndpoints`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
-    let filters = Filters::read(params, &FILTERS)?;
-    let clusters: Vec<Stored<Cluster>> = match params.text("DBClusterIdentifier") {
+    let filters = DescribeFilters::read(params, &FILTERS)?;
+    let clusters: Vec<StoredRecord<Cluster>> = match params.text("DBClusterIdentifier") {
         Some(name) => vec![cluster::find(context, name).await?],
         None => context.list().await?,
     };
@@ -56,12 +56,12 @@ pub(crate) async fn describe(context: &Context<'_>) -> Reply {
     });
     let page = page.cut(listed, |endpoint| endpoint.key.clone());
     Ok(page.into_result("DBClusterEndpoints", |endpoint| {
-        Element::new("DBClusterEndpointList").with_all(endpoint.fields)
+        XmlElement::new("DBClusterEndpointList").with_all(endpoint.fields)
     }))
 }
 
-fn all(context: &Context<'_>, cluster: &Stored<Cluster>) -> Vec<EndpointView> {
-    let built_in = shape::built_in(context, cluster).map(|(kind, fields)| EndpointView {
+fn all(context: &RequestContext<'_>, cluster: &StoredRecord<Cluster>) -> Vec<EndpointView> {
+    let built_in = xml::built_in(context, cluster).map(|(kind, fields)| EndpointView {
         key: format!("{}/{kind}", cluster.id),
         id: None,
         kind,
@@ -74,7 +74,7 @@ fn all(context: &Context<'_>, cluster: &Stored<Cluster>) -> Vec<EndpointView> {
         id: Some(name.clone()),
         kind: "CUSTOM",
         custom_kind: Some(endpoint.kind.as_str()),
-        fields: shape::custom(context, cluster, name, endpoint, STATUS),
+        fields: xml::custom(context, cluster, name, endpoint, STATUS),
     });
     let mut all: Vec<EndpointView> = built_in.into_iter().chain(custom).collect();
     all.sort_by(|a, b| a.key.cmp(&b.key));

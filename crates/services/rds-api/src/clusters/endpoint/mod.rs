@@ -2,7 +2,7 @@
 
 mod custom;
 mod describe;
-mod shape;
+mod xml;
 
 pub(crate) use custom::{create, delete, modify};
 pub(crate) use describe::describe;

@@ -1,40 +1,42 @@
 //! Handles `CreateDBInstance` with a `DBClusterIdentifier`, which adds a DB instance to an Aurora cluster.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, retry};
+use quorate_control::{StoredRecord, retry};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterMember, ClusterStatus, MemberDesired, MemberName, PendingMemberChanges,
+    Cluster, ClusterMember, ClusterStatus, MemberDesiredState, MemberNameRecord,
+    PendingMemberChanges,
 };
-use quorate_rds::clusters::records;
+use quorate_rds::clusters::transitions;
 use quorate_rds::decide::upgrade::default_group;
 use quorate_rds::model::{
-    Instance, MemberState, ParametersApplied, Recorded, Status, id_of_cluster,
+    Instance, InstanceStatus, MemberState, ParameterApplyState, StoredOptions, id_of_cluster,
 };
 use quorate_rds::offerings::{ApiEngine, matches_version};
-use quorate_wire::query::Params;
+use quorate_wire::query::QueryParams;
 
-use crate::clusters::member::read;
-use crate::clusters::{capacity, cluster, serverless};
+use crate::clusters::member::lookup;
+use crate::clusters::{cluster, host_check, serverless};
 use crate::instance::create::{hold_parameter_group, parameter_group_for};
-use crate::instance::{Fleet, check, window};
-use crate::members::AURORA_INSTANCES;
+use crate::instance::{DatabaseInventory, time_windows, validation};
 use crate::option_group::default_of;
+use crate::request_params::AURORA_INSTANCES;
 use crate::{
-    Context, RdsError, Reply, Result, identifier, invalid, ports, recorded, refused, subnet_group,
+    RdsError, Reply, RequestContext, Result, identifier, invalid, ports, refused, stored_options,
+    subnet_group,
 };
 
 /// The most members of a cluster: a writer and fifteen readers.
 const MEMBERS_MAX: usize = 16;
 
 /// Whether a `CreateDBInstance` request is for a cluster's instance: it names a cluster, or an Aurora engine.
-pub(crate) fn is_for_cluster(context: &Context<'_>) -> bool {
+pub(crate) fn is_for_cluster(context: &RequestContext<'_>) -> bool {
     let params = &context.params;
     let engine = params.text("Engine").and_then(ApiEngine::find);
     params.text("DBClusterIdentifier").is_some() || engine.is_some_and(ApiEngine::is_clusters)
 }
 
 /// Handles `CreateDBInstance` for an instance of an Aurora cluster.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let id = identifier::new_id(params, "DBInstanceIdentifier")?;
     let cluster_name = params.text("DBClusterIdentifier").ok_or_else(|| {
@@ -54,27 +56,27 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
     first.record = first.record.as_restored();
     let member = intent(context, &first).await?;
     retry(|| async {
-        let fleet = Fleet::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
         let stored = cluster::find(context, cluster_name).await?;
         check_space(&fleet, &stored, &id)?;
         let mut record = stored.record.clone();
         record.members.insert(id.clone(), member.clone());
-        let name = MemberName {
+        let name = MemberNameRecord {
             cluster: record.resource_id.clone(),
         };
-        let mut txn = records::change(&stored, &record)
+        let mut txn = transitions::change(&stored, &record)
             .insert(&id, &name)
             .require_absent::<Instance>(&id);
         txn = hold_parameter_group(context, txn, &member.parameter_group).await?;
         txn = ports::claim_of_cluster(context, txn, &stored.id, &record).await?;
         context.commit(txn).await?;
         let fleet = fleet.with_cluster(&stored.id, record);
-        read::describe(context, &fleet, &stored.id, &id)
+        lookup::describe(context, &fleet, &stored.id, &id)
     })
     .await
 }
 
-fn check_space(fleet: &Fleet, stored: &Stored<Cluster>, id: &str) -> Result<()> {
+fn check_space(fleet: &DatabaseInventory, stored: &StoredRecord<Cluster>, id: &str) -> Result<()> {
     if fleet.is_taken(id) {
         return Err(RdsError::InstanceAlreadyExists);
     }
@@ -89,7 +91,7 @@ fn check_space(fleet: &Fleet, stored: &Stored<Cluster>, id: &str) -> Result<()> 
 }
 
 /// Refuses clusters that are stopped, stopping, starting or being deleted.
-pub(super) fn require_running(stored: &Stored<Cluster>) -> Result<()> {
+pub(super) fn require_running(stored: &StoredRecord<Cluster>) -> Result<()> {
     let status = stored.record.status;
     match status {
         ClusterStatus::Stopping
@@ -104,7 +106,10 @@ pub(super) fn require_running(stored: &Stored<Cluster>) -> Result<()> {
 }
 
 /// Builds the record of an Aurora cluster's new DB instance from the request, and reserves a port for its endpoint.
-async fn intent(context: &Context<'_>, cluster: &Stored<Cluster>) -> Result<ClusterMember> {
+async fn intent(
+    context: &RequestContext<'_>,
+    cluster: &StoredRecord<Cluster>,
+) -> Result<ClusterMember> {
     let params = &context.params;
     let tags = context.tags()?;
     params.required("Engine")?;
@@ -116,14 +121,14 @@ async fn intent(context: &Context<'_>, cluster: &Stored<Cluster>) -> Result<Clus
     let (_, group, _) = subnet_group::find(context, &settings.subnet_group).await?;
     let zone = params
         .text("AvailabilityZone")
-        .map(|text| check::zone(context, &group, text))
+        .map(|text| validation::zone(context, &group, text))
         .transpose()?;
-    capacity::check(context, version, zone.as_ref()).await?;
+    host_check::check(context, version, zone.as_ref()).await?;
     let default_group = default_group(engine, version);
     let group = params.text_or("DBParameterGroupName", &default_group);
     let group = parameter_group_for(context, group, engine, version).await?;
     let window = params.text_or("PreferredMaintenanceWindow", &settings.maintenance_window);
-    let (_, maintenance_window) = window::checked(&settings.backup_window, window)?;
+    let (_, maintenance_window) = time_windows::checked(&settings.backup_window, window)?;
     let now = UnixMillis::now();
     let mut member = ClusterMember {
         resource_id: quorate_rds::model::resource_id("db"),
@@ -133,9 +138,9 @@ async fn intent(context: &Context<'_>, cluster: &Stored<Cluster>) -> Result<Clus
         maintenance_window,
         copy_tags_to_snapshot: settings.copy_tags_to_snapshot,
         pending: PendingMemberChanges::default(),
-        desired: MemberDesired::Running,
+        desired: MemberDesiredState::Running,
         order: None,
-        status: Status::Creating,
+        status: InstanceStatus::Creating,
         node: None,
         state: MemberState::Placed,
         address: None,
@@ -144,7 +149,7 @@ async fn intent(context: &Context<'_>, cluster: &Stored<Cluster>) -> Result<Clus
         since: now,
         endpoint: context.reserve_port(settings.port_asked)?,
         tags,
-        parameters_applied: ParametersApplied::default(),
+        parameters_applied: ParameterApplyState::default(),
         pause: None,
         draining: None,
         // The fields below are placeholders. They are set from the request later, through the table of request parameters.
@@ -152,15 +157,18 @@ async fn intent(context: &Context<'_>, cluster: &Stored<Cluster>) -> Result<Clus
         promotion_tier: 0,
         auto_minor_version_upgrade: false,
         publicly_accessible: false,
-        recorded: Recorded::default(),
+        recorded: StoredOptions::default(),
     };
     AURORA_INSTANCES.derive(&context.request, &mut member)?;
-    recorded::change(context, engine, &mut member.recorded)?;
+    stored_options::change(context, engine, &mut member.recorded)?;
     Ok(member)
 }
 
 /// Engine, version, licence, encryption, options and subnet group are the cluster's: naming others is refused.
-pub(super) fn check_like_cluster(params: &Params<'_>, cluster: &Stored<Cluster>) -> Result<()> {
+pub(super) fn check_like_cluster(
+    params: &QueryParams<'_>,
+    cluster: &StoredRecord<Cluster>,
+) -> Result<()> {
     let settings = &cluster.record.settings;
     if let Some(engine) = params
         .text("Engine")
@@ -182,7 +190,7 @@ pub(super) fn check_like_cluster(params: &Params<'_>, cluster: &Stored<Cluster>)
              your DB cluster ({version})."
         ));
     }
-    check::license(params, version)?;
+    validation::license(params, version)?;
     serverless::check_class(params, settings)?;
     if let Some(name) = params
         .text("OptionGroupName")

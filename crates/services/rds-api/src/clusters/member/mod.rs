@@ -2,12 +2,12 @@
 
 mod create;
 mod delete;
+mod lookup;
 mod modify;
-mod read;
-mod shape;
+mod xml;
 
 pub(crate) use create::{create, is_for_cluster};
 pub(crate) use delete::delete;
+pub(crate) use lookup::{is_member, not_for_members};
 pub(crate) use modify::{modify, reboot};
-pub(crate) use read::{is_member, not_for_members};
-pub(crate) use shape::{as_instance, with_membership};
+pub(crate) use xml::{as_instance, with_membership};

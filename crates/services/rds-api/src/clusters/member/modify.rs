@@ -1,25 +1,25 @@
 //! `ModifyDBInstance` and `RebootDBInstance` of a member.
 
 use quorate_control::{Txn, retry};
-use quorate_rds::clusters::model::{MemberName, MemberOrder};
-use quorate_rds::model::{Instance, Status};
+use quorate_rds::clusters::model::{MemberNameRecord, MemberOperation};
+use quorate_rds::model::{Instance, InstanceStatus};
 use quorate_rds::offerings::matches_version;
-use quorate_wire::query::Params;
+use quorate_wire::query::QueryParams;
 
 use crate::clusters::member::create::{check_like_cluster, require_running};
-use crate::clusters::member::read::{Found, change, find, write};
+use crate::clusters::member::lookup::{MemberWithCluster, change, find, write};
 use crate::instance::create::{hold_parameter_group, parameter_group_for};
-use crate::instance::{Fleet, window};
-use crate::members::AURORA_INSTANCES;
-use crate::{Context, RdsError, Reply, Result, identifier, recorded, refused};
+use crate::instance::{DatabaseInventory, time_windows};
+use crate::request_params::AURORA_INSTANCES;
+use crate::{RdsError, Reply, RequestContext, Result, identifier, refused, stored_options};
 
 /// Handles `ModifyDBInstance` for an instance of an Aurora cluster.
-pub(crate) async fn modify(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let new_id = identifier::other_id(params, "NewDBInstanceIdentifier")?;
     let apply_now = params.flag("ApplyImmediately")?;
     retry(|| async {
-        let fleet = Fleet::read(context).await?;
+        let fleet = DatabaseInventory::read(context).await?;
         let found = find(context, &fleet)?;
         let settings = &found.cluster.record.settings;
         let engine = &settings.engine;
@@ -34,10 +34,10 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
             txn = hold_parameter_group(context, txn, &member.parameter_group).await?;
         }
         let window = params.text_or("PreferredMaintenanceWindow", &member.maintenance_window);
-        (_, member.maintenance_window) = window::checked(&settings.backup_window, window)?;
+        (_, member.maintenance_window) = time_windows::checked(&settings.backup_window, window)?;
         let mut pending = member.pending.clone();
         AURORA_INSTANCES.modify(&context.request, &mut member, &mut pending)?;
-        recorded::change(context, engine, &mut member.recorded)?;
+        stored_options::change(context, engine, &mut member.recorded)?;
         if new_id.is_some() {
             // Requesting the current identifier cancels a pending rename.
             pending.new_id = new_id.clone().filter(|id| id != found.id);
@@ -49,11 +49,11 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
                 return Err(RdsError::InstanceAlreadyExists);
             }
             txn = txn.require_absent::<Instance>(id);
-            txn = txn.require_absent::<MemberName>(id);
+            txn = txn.require_absent::<MemberNameRecord>(id);
         }
         pending.apply_now = !pending.is_empty() && (pending.apply_now || apply_now);
         if pending.apply_now && pending.new_id.is_some() {
-            member.status = Status::Renaming;
+            member.status = InstanceStatus::Renaming;
         }
         member.pending = pending;
         write(context, &found, member, txn).await
@@ -61,7 +61,7 @@ pub(crate) async fn modify(context: &Context<'_>) -> Reply {
     .await
 }
 
-fn require_version(params: &Params<'_>, version: &str) -> Result<()> {
+fn require_version(params: &QueryParams<'_>, version: &str) -> Result<()> {
     match params.text("EngineVersion") {
         Some(requested) if !matches_version(version, requested) => refused(
             "The specified DB Instance is a member of a cluster. Modify engine version for the DB Cluster using the \
@@ -72,31 +72,31 @@ fn require_version(params: &Params<'_>, version: &str) -> Result<()> {
 }
 
 /// `RebootDBInstance` of a cluster member: its engine restarts in place.
-pub(crate) async fn reboot(context: &Context<'_>) -> Reply {
+pub(crate) async fn reboot(context: &RequestContext<'_>) -> Reply {
     if context.params.flag("ForceFailover")? {
         return refused(
             "ForceFailover cannot be specified for DB instances of a DB cluster: use FailoverDBCluster.",
         );
     }
     change(context, |found, member| {
-        if found.member.status != Status::Available {
+        if found.member.status != InstanceStatus::Available {
             return Err(RdsError::InvalidInstanceState(String::from(
                 "Instance cannot currently reboot due to an in-progress management operation.",
             )));
         }
         require_running(found.cluster)?;
-        member.order = Some(MemberOrder::Reboot);
-        member.status = Status::Rebooting;
+        member.order = Some(MemberOperation::Reboot);
+        member.status = InstanceStatus::Rebooting;
         Ok(())
     })
     .await
 }
 
-fn require_available(found: &Found<'_>) -> Result<()> {
+fn require_available(found: &MemberWithCluster<'_>) -> Result<()> {
     require_running(found.cluster)?;
     if matches!(
         found.member.status,
-        Status::Available | Status::Failed | Status::IncompatibleParameters
+        InstanceStatus::Available | InstanceStatus::Failed | InstanceStatus::IncompatibleParameters
     ) {
         return Ok(());
     }

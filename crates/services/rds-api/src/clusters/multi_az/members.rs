@@ -2,26 +2,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_control::{Stored, Txn, retry};
-use quorate_rds::clusters::model::MemberName;
+use quorate_control::{StoredRecord, Txn, retry};
+use quorate_rds::clusters::model::MemberNameRecord;
 use quorate_rds::model::{
-    ClusterForm, ClusterInstance, Instance, MemberState, Order, PendingChanges, Role, Settings,
-    Status, Topology, cluster_named,
+    Instance, InstanceOperation, InstanceSettings, InstanceStatus, InstanceTopology, MemberState,
+    MultiAzClusterInstance, MultiAzClusterState, PendingChanges, TopologyRole, cluster_named,
 };
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::context::Context;
+use crate::context::RequestContext;
 use crate::error::RdsError;
-use crate::instance::fleet::{Fleet, id_of};
-use crate::instance::{require_available, shape};
+use crate::instance::inventory::{DatabaseInventory, id_of};
+use crate::instance::{require_available, xml};
 
 /// Builds the part of a new Multi-AZ DB cluster's record that a plain instance lacks: one DB instance in each zone, named as AWS
 /// names them.
 pub(crate) fn form(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     cluster: &str,
     port_asked: u16,
-) -> Result<ClusterForm, RdsError> {
+) -> Result<MultiAzClusterState, RdsError> {
     let mut instances = BTreeMap::new();
     let view = context.catalog().view();
     let mut names = (1..).map(|number| format!("{cluster}-instance-{number}"));
@@ -29,19 +29,19 @@ pub(crate) fn form(
         let id = loop {
             // Skip names in use: an earlier cluster of this name may have kept its instances' names when it was renamed.
             match names.next() {
-                Some(name) if view.read::<MemberName>(&name)?.is_some() => {}
+                Some(name) if view.read::<MemberNameRecord>(&name)?.is_some() => {}
                 Some(name) => break name,
                 None => return Err(RdsError::InstanceAlreadyExists),
             }
         };
-        let instance = ClusterInstance {
+        let instance = MultiAzClusterInstance {
             id,
             resource_id: quorate_rds::model::resource_id("db"),
             endpoint: context.reserve_port(port_asked)?,
         };
         instances.insert(zone.clone(), instance);
     }
-    Ok(ClusterForm {
+    Ok(MultiAzClusterState {
         reader: context.reserve_port(port_asked)?,
         instances,
         next_writer: None,
@@ -51,10 +51,15 @@ pub(crate) fn form(
 }
 
 /// Reserves a Multi-AZ DB cluster's names in a transaction, so that no other instance or cluster can have them.
-pub(crate) fn claim_names(txn: Txn, cluster: &str, resource_id: &str, form: &ClusterForm) -> Txn {
+pub(crate) fn claim_names(
+    txn: Txn,
+    cluster: &str,
+    resource_id: &str,
+    form: &MultiAzClusterState,
+) -> Txn {
     let txn = txn.require_absent::<quorate_rds::clusters::model::Cluster>(cluster);
     form.instances.values().fold(txn, |txn, its| {
-        let name = MemberName {
+        let name = MemberNameRecord {
             cluster: resource_id.to_owned(),
         };
         txn.require_absent::<Instance>(&its.id)
@@ -63,7 +68,7 @@ pub(crate) fn claim_names(txn: Txn, cluster: &str, resource_id: &str, form: &Clu
 }
 
 /// A DB instance of a Multi-AZ DB cluster, viewed as a standalone instance for describing it.
-pub(crate) struct AsInstance<'f> {
+pub(crate) struct MultiAzInstanceView<'f> {
     /// The cluster's identifier.
     pub(crate) cluster: &'f str,
     /// The `DBInstanceIdentifier` of this member of the Multi-AZ DB cluster.
@@ -72,7 +77,7 @@ pub(crate) struct AsInstance<'f> {
 }
 
 /// The DB instances of a Multi-AZ DB cluster that have been assigned a node.
-pub(crate) fn as_instances(stored: &Stored<Instance>) -> Vec<AsInstance<'_>> {
+pub(crate) fn as_instances(stored: &StoredRecord<Instance>) -> Vec<MultiAzInstanceView<'_>> {
     let (Some(form), Some(cluster)) = (&stored.record.cluster, cluster_named(&stored.id)) else {
         return Vec::new();
     };
@@ -81,29 +86,29 @@ pub(crate) fn as_instances(stored: &Stored<Instance>) -> Vec<AsInstance<'_>> {
         let its = form.instance_on(node)?;
         let record = &stored.record;
         let member = topology.members.get(node)?;
-        let is_writer = topology.role_of(node) == Some(Role::Primary);
+        let is_writer = topology.role_of(node) == Some(TopologyRole::Primary);
         let runs = member.state == MemberState::Running && topology.serving.is_some();
         let status = match record.status {
-            Status::Available if !runs && !is_writer => Status::Creating,
+            InstanceStatus::Available if !runs && !is_writer => InstanceStatus::Creating,
             status => status,
         };
-        Some(AsInstance {
+        Some(MultiAzInstanceView {
             cluster,
             id: &its.id,
             record: Instance {
                 resource_id: its.resource_id.clone(),
-                settings: Settings {
+                settings: InstanceSettings {
                     multi_az: false,
                     master_secret: None,
                     ..record.settings.clone()
                 },
                 pending: PendingChanges::default(),
                 status,
-                topology: Topology {
+                topology: InstanceTopology {
                     epoch: topology.epoch,
                     primary: Some(node.clone()),
                     serving: topology.serving.filter(|_| runs),
-                    ..Topology::default()
+                    ..InstanceTopology::default()
                 },
                 endpoint: its.endpoint,
                 tags: Vec::new(),
@@ -116,7 +121,10 @@ pub(crate) fn as_instances(stored: &Stored<Instance>) -> Vec<AsInstance<'_>> {
 }
 
 /// The cluster that has a DB instance of this name, if it is a Multi-AZ DB cluster.
-pub(crate) fn member<'f>(fleet: &'f Fleet, id: &str) -> Option<&'f Stored<Instance>> {
+pub(crate) fn member<'f>(
+    fleet: &'f DatabaseInventory,
+    id: &str,
+) -> Option<&'f StoredRecord<Instance>> {
     let mut instances = fleet.instances.iter();
     instances.find(|stored| {
         let form = stored.record.cluster.as_ref();
@@ -127,10 +135,10 @@ pub(crate) fn member<'f>(fleet: &'f Fleet, id: &str) -> Option<&'f Stored<Instan
 /// Handles an action on a DB instance of a Multi-AZ DB cluster; none for any other instance. Only a reboot is allowed.
 pub(crate) async fn on_member(
     action: &str,
-    context: &Context<'_>,
-) -> Result<Option<Vec<Element>>, RdsError> {
+    context: &RequestContext<'_>,
+) -> Result<Option<Vec<XmlElement>>, RdsError> {
     let id = id_of(context, context.params.required("DBInstanceIdentifier")?);
-    let fleet = Fleet::read(context).await?;
+    let fleet = DatabaseInventory::read(context).await?;
     let Some(stored) = member(&fleet, &id) else {
         return Ok(None);
     };
@@ -143,8 +151,8 @@ pub(crate) async fn on_member(
     retry(|| restart(context, &id)).await.map(Some)
 }
 
-async fn restart(context: &Context<'_>, id: &str) -> Result<Vec<Element>, RdsError> {
-    let fleet = Fleet::read(context).await?;
+async fn restart(context: &RequestContext<'_>, id: &str) -> Result<Vec<XmlElement>, RdsError> {
+    let fleet = DatabaseInventory::read(context).await?;
     let stored = member(&fleet, id).ok_or_else(|| RdsError::InstanceNotFound(id.to_owned()))?;
     require_available(stored)?;
     let mut record = stored.record.clone();
@@ -152,8 +160,8 @@ async fn restart(context: &Context<'_>, id: &str) -> Result<Vec<Element>, RdsErr
     if let Some(form) = &mut record.cluster {
         let zone = form.zone_of(id).cloned();
         if zone == writer {
-            record.order = Some(Order::Reboot);
-            record.status = Status::Rebooting;
+            record.order = Some(InstanceOperation::Reboot);
+            record.status = InstanceStatus::Rebooting;
         } else {
             form.restart = zone;
         }
@@ -163,9 +171,9 @@ async fn restart(context: &Context<'_>, id: &str) -> Result<Vec<Element>, RdsErr
     let mut listed = as_instances(stored).into_iter();
     let listed = listed.find(|its| its.id == id);
     let rebooting = listed.map(|its| Instance {
-        status: Status::Rebooting,
+        status: InstanceStatus::Rebooting,
         ..its.record
     });
-    let element = rebooting.map(|record| shape::db_instance(context, &fleet, id, &record));
+    let element = rebooting.map(|record| xml::db_instance(context, &fleet, id, &record));
     Ok(element.into_iter().collect())
 }

@@ -1,19 +1,21 @@
 //! Handles cluster actions on Multi-AZ DB clusters, by translating them into instance actions.
 
 use quorate_base::ZoneName;
-use quorate_control::Stored;
-use quorate_rds::model::{Instance, Order, Snapshot, Status, id_of_cluster, reword_for_cluster};
+use quorate_control::StoredRecord;
+use quorate_rds::model::{
+    Instance, InstanceOperation, InstanceStatus, Snapshot, id_of_cluster, reword_for_cluster,
+};
 use quorate_rds::offerings::ApiEngine;
-use quorate_wire::query::{Form, Params};
-use quorate_wire::xml::Element;
+use quorate_wire::query::{QueryForm, QueryParams};
+use quorate_wire::xml::XmlElement;
 
 use crate::clusters::cluster;
 use crate::clusters::cluster::create::{check_free, zones};
 use crate::clusters::snapshot::{describe_attributes, modify_attribute};
 use crate::instance::StorageType;
-use crate::instance::fleet::id_of_kind;
-use crate::members::MULTI_AZ_CLUSTERS;
-use crate::{Context, RdsError, Reply, Result, instance, refused, snapshot};
+use crate::instance::inventory::id_of_kind;
+use crate::request_params::MULTI_AZ_CLUSTERS;
+use crate::{RdsError, Reply, RequestContext, Result, instance, refused, snapshot};
 
 /// The names of parameters in requests for clusters, and their names in requests for instances.
 const WORDS: [(&str, &str); 10] = [
@@ -33,16 +35,19 @@ const WORDS: [(&str, &str); 10] = [
 const STORAGE_TYPE_DEFAULT: &str = "gp3";
 
 /// Carries out an action on a cluster, if it is about a Multi-AZ DB cluster; none where it is not.
-pub(crate) async fn perform(action: &str, context: &Context<'_>) -> Result<Option<Vec<Element>>> {
+pub(crate) async fn perform(
+    action: &str,
+    context: &RequestContext<'_>,
+) -> Result<Option<Vec<XmlElement>>> {
     if !is_meant(action, context).await? {
         return Ok(None);
     }
     MULTI_AZ_CLUSTERS.check(&context.request)?;
     let done = carry_out(action, context).await;
-    done.map(Some).map_err(in_words_of_clusters)
+    done.map(Some).map_err(as_cluster_error)
 }
 
-async fn is_meant(action: &str, context: &Context<'_>) -> Result<bool> {
+async fn is_meant(action: &str, context: &RequestContext<'_>) -> Result<bool> {
     let params = &context.params;
     let names_cluster = |name: &'static str| async move {
         let Some(name) = params.text(name) else {
@@ -66,8 +71,8 @@ async fn is_meant(action: &str, context: &Context<'_>) -> Result<bool> {
         "RestoreDBClusterToPointInTime" => {
             let by_name = names_cluster("SourceDBClusterIdentifier").await?;
             let id = params.text("SourceDbClusterResourceId");
-            let instances: Vec<Stored<Instance>> = context.catalog().view().list()?;
-            let is_named = |i: &Stored<Instance>| {
+            let instances: Vec<StoredRecord<Instance>> = context.catalog().view().list()?;
+            let is_named = |i: &StoredRecord<Instance>| {
                 let resource = &i.record.resource_id;
                 i.record.cluster.is_some() && id.is_some_and(|id| resource.eq_ignore_ascii_case(id))
             };
@@ -84,9 +89,9 @@ async fn is_meant(action: &str, context: &Context<'_>) -> Result<bool> {
     }
 }
 
-async fn carry_out(action: &str, context: &Context<'_>) -> Reply {
+async fn carry_out(action: &str, context: &RequestContext<'_>) -> Reply {
     let form = translated(action, &context.params);
-    let inner = &Context {
+    let inner = &RequestContext {
         params: form.root(),
         of_cluster: true,
         ..context.clone()
@@ -131,7 +136,7 @@ async fn carry_out(action: &str, context: &Context<'_>) -> Reply {
     }
 }
 
-fn check_storage_type(context: &Context<'_>) -> Result<()> {
+fn check_storage_type(context: &RequestContext<'_>) -> Result<()> {
     let params = &context.params;
     let kind = params.text("StorageType").map(StorageType::parse);
     if let Some(kind) = kind.transpose()?.filter(|kind| !kind.is_for_clusters()) {
@@ -144,7 +149,7 @@ fn check_storage_type(context: &Context<'_>) -> Result<()> {
 }
 
 /// The checks of every request for a new cluster.
-async fn check_new(context: &Context<'_>) -> Result<()> {
+async fn check_new(context: &RequestContext<'_>) -> Result<()> {
     check_storage_type(context)?;
     let known = |text: &str| {
         let zone = text.parse::<ZoneName>().ok();
@@ -161,7 +166,7 @@ async fn check_new(context: &Context<'_>) -> Result<()> {
 }
 
 /// Translates a request about a Multi-AZ DB cluster into one about an instance, adding the parameters that instance actions need.
-fn translated(action: &str, params: &Params<'_>) -> Form {
+fn translated(action: &str, params: &QueryParams<'_>) -> QueryForm {
     let mut more = Vec::new();
     if action == "CreateDBCluster" || action.starts_with("Restore") {
         more.push(("MultiAZ", "true"));
@@ -181,11 +186,11 @@ fn translated(action: &str, params: &Params<'_>) -> Form {
                 .1,
         ),
     };
-    params.in_other_words(word, &more)
+    params.with_renamed(word, &more)
 }
 
 /// `FailoverDBCluster`: promotes the named reader, or else the synchronous standby.
-async fn fail_over(context: &Context<'_>) -> Reply {
+async fn fail_over(context: &RequestContext<'_>) -> Reply {
     let target = context.params.text("TargetDBInstanceIdentifier");
     let target = target.map(|name| id_of_kind(context, "db:", name));
     instance::change(context, |_, stored| {
@@ -199,15 +204,15 @@ async fn fail_over(context: &Context<'_>) -> Reply {
             }
             form.next_writer = zone;
         }
-        record.order = Some(Order::RebootWithFailover);
-        record.status = Status::Rebooting;
+        record.order = Some(InstanceOperation::RebootWithFailover);
+        record.status = InstanceStatus::Rebooting;
         Ok(record)
     })
     .await
 }
 
 /// Turns an error about an instance into the same error about a cluster.
-fn in_words_of_clusters(error: RdsError) -> RdsError {
+fn as_cluster_error(error: RdsError) -> RdsError {
     use RdsError as E;
     match error {
         E::InstanceNotFound(name) => E::ClusterNotFound(name),

@@ -5,20 +5,25 @@ use quorate_control::Txn;
 use quorate_rds::clusters::model::{
     CREDENTIALS_OF_SOURCE, Cluster, ClusterSettings, ReplicationSource,
 };
-use quorate_rds::model::{Recorded, Settings, Snapshot, Tag, resource_id};
-use quorate_rds::offerings::{ApiEngine, Program, matches_version, program_version};
+use quorate_rds::model::{InstanceSettings, Snapshot, StoredOptions, Tag, resource_id};
+use quorate_rds::offerings::{ApiEngine, EngineProgram, matches_version, program_version};
 
 use crate::clusters::cluster::create::{insert, intent};
 use crate::clusters::restore::settings::{settings, upgraded_settings};
 use crate::error::refused;
-use crate::instance::{Fleet, require_available};
-use crate::migration::require_current_nodes;
-use crate::snapshot::read;
-use crate::{Context, RdsError, Reply, Result};
+use crate::instance::{DatabaseInventory, require_available};
+use crate::restore_upgrade::require_current_nodes;
+use crate::snapshot::lookup;
+use crate::{RdsError, Reply, RequestContext, Result};
 
 /// `RestoreDBClusterFromSnapshot` with the ARN of a DB snapshot.
-pub(super) async fn restore(context: &Context<'_>, id: &str, tags: Vec<Tag>, arn: &str) -> Reply {
-    let stored = read::find(context, arn).await?;
+pub(super) async fn restore(
+    context: &RequestContext<'_>,
+    id: &str,
+    tags: Vec<Tag>,
+    arn: &str,
+) -> Reply {
+    let stored = lookup::find(context, arn).await?;
     if stored.record.is_of_replica {
         return refused(
             "A read replica's snapshot cannot be migrated to Aurora. Use one of its source.",
@@ -43,8 +48,8 @@ pub(super) async fn restore(context: &Context<'_>, id: &str, tags: Vec<Tag>, arn
         ..intent(context, settings, tags)?
     };
     insert(context, id, &cluster, || async {
-        let now = read::find(context, arn).await?;
-        read::require_available(&now)?;
+        let now = lookup::find(context, arn).await?;
+        lookup::require_available(&now)?;
         if now.record.resource_id != stored.record.resource_id {
             return Err(RdsError::SnapshotNotFound(arn.to_owned()));
         }
@@ -57,12 +62,12 @@ pub(super) async fn restore(context: &Context<'_>, id: &str, tags: Vec<Tag>, arn
 
 /// `CreateDBCluster` with a DB instance's ARN as its source, which creates an Aurora read replica of that instance.
 pub(super) async fn create_replica(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     id: &str,
     tags: Vec<Tag>,
     arn: &str,
 ) -> Reply {
-    let source = Fleet::read(context)
+    let source = DatabaseInventory::read(context)
         .await?
         .find(context, arn)?
         .record
@@ -84,7 +89,10 @@ pub(super) async fn create_replica(
         promoted: false,
     });
     insert(context, id, &cluster, || async {
-        let now = Fleet::read(context).await?.find(context, arn)?.clone();
+        let now = DatabaseInventory::read(context)
+            .await?
+            .find(context, arn)?
+            .clone();
         require_available(&now)?;
         if now.record.resource_id != source.resource_id {
             return Err(RdsError::InstanceNotFound(arn.to_owned()));
@@ -107,7 +115,10 @@ pub(super) async fn create_replica(
 }
 
 /// Converts a DB instance's settings into those of an Aurora cluster that starts from its data.
-async fn as_cluster(context: &Context<'_>, source: &Settings) -> Result<ClusterSettings> {
+async fn as_cluster(
+    context: &RequestContext<'_>,
+    source: &InstanceSettings,
+) -> Result<ClusterSettings> {
     require_current_nodes(context).await?;
     let engine = match ApiEngine::find(&source.engine) {
         Some(ApiEngine::Postgres) => ApiEngine::AuroraPostgresql,
@@ -137,9 +148,9 @@ async fn as_cluster(context: &Context<'_>, source: &Settings) -> Result<ClusterS
         storage_type: String::from("aurora"),
         has_later_defaults: true,
         has_aurora_tls_default: false,
-        recorded: Recorded {
+        recorded: StoredOptions {
             key: source.recorded.key.clone(),
-            ..Recorded::default()
+            ..StoredOptions::default()
         },
         ..ClusterSettings::default()
     })
@@ -147,8 +158,8 @@ async fn as_cluster(context: &Context<'_>, source: &Settings) -> Result<ClusterS
 
 /// The Aurora engine version that runs on the same database server version as an instance. If there are several, the requested one,
 /// or else the newest.
-fn version_in(context: &Context<'_>, of_instance: &str) -> String {
-    let program = Program::of_version(of_instance);
+fn version_in(context: &RequestContext<'_>, of_instance: &str) -> String {
+    let program = EngineProgram::of_version(of_instance);
     let engines = ApiEngine::ALL
         .into_iter()
         .filter(|engine| engine.is_clusters() && engine.programs().contains(&program));

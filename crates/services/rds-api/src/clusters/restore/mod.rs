@@ -8,4 +8,4 @@ mod settings;
 
 pub(crate) use from_snapshot::restore_from_snapshot;
 pub(crate) use point_in_time::{cloned, of_volume, restore_to_point_in_time};
-pub(crate) use replica::{create_replica, far_replica, promote, replicas_of};
+pub(crate) use replica::{create_replica, cross_region_replica, promote, replicas_of};

@@ -2,19 +2,20 @@
 //! archive.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterBackup, ClusterRestore, ClusterSettings, ClusterStatus, RestoreSource, Volume,
+    Cluster, ClusterBackup, ClusterRestore, ClusterSettings, ClusterStatus, RestoreSource,
+    VolumeRecord,
 };
-use quorate_rds::clusters::records;
-use quorate_rds::model::Desired;
+use quorate_rds::clusters::transitions;
+use quorate_rds::model::DesiredState;
 use quorate_rds::offerings::is_of_other_format;
 
-use crate::clusters::backup::Backups;
+use crate::clusters::backup::ClusterBackupRecords;
 use crate::clusters::cluster;
 use crate::clusters::cluster::create::insert;
 use crate::clusters::restore::settings;
-use crate::{Context, RdsError, Reply, Result, invalid, refused, restore_time};
+use crate::{RdsError, Reply, RequestContext, Result, invalid, refused, restore_time};
 
 /// The accepted values of `RestoreType`.
 const TYPES: [&str; 2] = ["full-copy", COPY_ON_WRITE];
@@ -22,7 +23,7 @@ const TYPES: [&str; 2] = ["full-copy", COPY_ON_WRITE];
 const COPY_ON_WRITE: &str = "copy-on-write";
 
 /// `RestoreDBClusterToPointInTime`.
-pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
+pub(crate) async fn restore_to_point_in_time(context: &RequestContext<'_>) -> Reply {
     let to = point(context)?;
     let id = settings::new_id(context).await?;
     let tags = context.tags()?;
@@ -67,15 +68,15 @@ pub(crate) async fn restore_to_point_in_time(context: &Context<'_>) -> Reply {
 
 /// The source cluster's settings for a point-in-time restore, with the engine version that it had at the time `to`.
 async fn source_settings(
-    context: &Context<'_>,
-    stored: &Stored<Cluster>,
+    context: &RequestContext<'_>,
+    stored: &StoredRecord<Cluster>,
     to: Option<UnixMillis>,
 ) -> Result<ClusterSettings> {
     let present = stored.record.settings.clone();
     let Some(to) = to else {
         return Ok(present);
     };
-    let backups = Backups::read(context).await?;
+    let backups = ClusterBackupRecords::read(context).await?;
     let (_, base) = backups.source(stored, to)?;
     let then = &base.record.settings;
     if !is_of_other_format(
@@ -93,16 +94,16 @@ async fn source_settings(
 }
 
 /// A transaction that puts the source cluster of a clone into a clone group.
-pub(crate) fn cloned(source: &Stored<Cluster>) -> Txn {
+pub(crate) fn cloned(source: &StoredRecord<Cluster>) -> Txn {
     let mut record = source.record.clone();
     record.clone_group = Some(record.group_of_clones());
-    records::change(source, &record)
+    transitions::change(source, &record)
 }
 
 /// A restore that copies or clones the current contents of a cluster's volume.
 pub(crate) async fn of_volume(
-    context: &Context<'_>,
-    stored: &Stored<Cluster>,
+    context: &RequestContext<'_>,
+    stored: &StoredRecord<Cluster>,
     shares_pages: bool,
 ) -> Result<ClusterRestore> {
     if stored.record.status == ClusterStatus::Upgrading {
@@ -110,7 +111,7 @@ pub(crate) async fn of_volume(
         return Err(not_readable(stored));
     }
     let volume = context
-        .read::<Volume>(&stored.record.resource_id)
+        .read::<VolumeRecord>(&stored.record.resource_id)
         .await?
         .ok_or_else(|| not_readable(stored))?;
     Ok(ClusterRestore {
@@ -129,11 +130,11 @@ pub(crate) async fn of_volume(
 
 /// Plans a cluster's restore to the time `to`, from a snapshot and log in the backup archive.
 async fn of_archive(
-    context: &Context<'_>,
-    stored: &Stored<Cluster>,
+    context: &RequestContext<'_>,
+    stored: &StoredRecord<Cluster>,
     to: UnixMillis,
 ) -> Result<ClusterRestore> {
-    let backups = Backups::read(context).await?;
+    let backups = ClusterBackupRecords::read(context).await?;
     let (from, base) = backups.source(stored, to)?;
     let image = base.record.image.as_ref();
     let shape = image.ok_or_else(|| not_readable(stored))?;
@@ -148,7 +149,10 @@ async fn of_archive(
 }
 
 /// Rereads the restore's source cluster. Fails if another cluster has taken its identifier.
-async fn same(context: &Context<'_>, stored: &Stored<Cluster>) -> Result<Stored<Cluster>> {
+async fn same(
+    context: &RequestContext<'_>,
+    stored: &StoredRecord<Cluster>,
+) -> Result<StoredRecord<Cluster>> {
     let now = source(context).await?;
     if now.record.resource_id != stored.record.resource_id {
         return Err(not_readable(stored));
@@ -158,7 +162,7 @@ async fn same(context: &Context<'_>, stored: &Stored<Cluster>) -> Result<Stored<
 }
 
 /// The requested restore time; none means the latest.
-fn point(context: &Context<'_>) -> Result<Option<UnixMillis>> {
+fn point(context: &RequestContext<'_>) -> Result<Option<UnixMillis>> {
     let params = &context.params;
     if let Some(kind) = params.text("RestoreType")
         && !TYPES.contains(&kind)
@@ -174,7 +178,7 @@ fn point(context: &Context<'_>) -> Result<Option<UnixMillis>> {
     restore_time::requested(params, "RestoreToTime")
 }
 
-async fn source(context: &Context<'_>) -> Result<Stored<Cluster>> {
+async fn source(context: &RequestContext<'_>) -> Result<StoredRecord<Cluster>> {
     let params = &context.params;
     match (
         params.text("SourceDBClusterIdentifier"),
@@ -182,7 +186,7 @@ async fn source(context: &Context<'_>) -> Result<Stored<Cluster>> {
     ) {
         (Some(name), None) => cluster::find(context, name).await,
         (None, Some(resource_id)) => {
-            let clusters: Vec<Stored<Cluster>> = context.list().await?;
+            let clusters: Vec<StoredRecord<Cluster>> = context.list().await?;
             let mut clusters = clusters.into_iter();
             clusters
                 .find(|cluster| cluster.record.public_id() == resource_id)
@@ -194,9 +198,9 @@ async fn source(context: &Context<'_>) -> Result<Stored<Cluster>> {
     }
 }
 
-pub(super) fn require_readable(stored: &Stored<Cluster>) -> Result<()> {
+pub(super) fn require_readable(stored: &StoredRecord<Cluster>) -> Result<()> {
     let cluster = &stored.record;
-    if cluster.desired == Desired::Deleted
+    if cluster.desired == DesiredState::Deleted
         || cluster.restore.is_some()
         || cluster.instance_snapshot.is_some()
     {
@@ -205,7 +209,7 @@ pub(super) fn require_readable(stored: &Stored<Cluster>) -> Result<()> {
     Ok(())
 }
 
-pub(super) fn not_readable(stored: &Stored<Cluster>) -> RdsError {
+pub(super) fn not_readable(stored: &StoredRecord<Cluster>) -> RdsError {
     RdsError::InvalidClusterState(format!(
         "DbCluster {} is in {} state and cannot be restored from.",
         stored.id, stored.record.status

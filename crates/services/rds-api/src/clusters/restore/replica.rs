@@ -3,29 +3,29 @@
 use std::collections::BTreeMap;
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 use quorate_rds::clusters::model::{
-    Cluster, ClusterFollowing, ClusterRestore, ClusterStatus, ReplicationSource, RestoreSource,
-    Volume,
+    Cluster, ClusterRestore, ClusterStatus, CrossRegionClusterSource, ReplicationSource,
+    RestoreSource, VolumeRecord,
 };
-use quorate_rds::model::{Contact, Follower, Instance, Tag};
+use quorate_rds::cross_region::RemoteLookupRequest;
+use quorate_rds::model::{CrossRegionFollower, Instance, SourceRegionContact, Tag};
 use quorate_rds::offerings::PasswordVerifier;
-use quorate_rds::regions::Wanted;
 
 use crate::clusters::cluster::create::{insert, intent};
 use crate::clusters::cluster::lifecycle::require_available;
 use crate::clusters::cluster::{change, find};
 use crate::clusters::restore::point_in_time::{cloned, not_readable, of_volume, require_readable};
 use crate::clusters::restore::{from_instance, settings};
-use crate::far::{self, Far};
+use crate::cross_region::{self, CrossRegionResource};
 use crate::global::require_no_member;
-use crate::{Context, RdsError, Reply, Result, refused};
+use crate::{RdsError, Reply, RequestContext, Result, refused};
 
 /// The `CreateDBCluster` parameters whose values a replica cluster inherits from its source.
 const OF_SOURCE: [&str; 3] = ["DatabaseName", "MasterUsername", "MasterUserPassword"];
 
 /// `CreateDBCluster` with a `ReplicationSourceIdentifier`. The new cluster begins as a clone of its source.
-pub(crate) async fn create_replica(context: &Context<'_>, source: &str) -> Reply {
+pub(crate) async fn create_replica(context: &RequestContext<'_>, source: &str) -> Reply {
     let params = &context.params;
     if let Some(name) = OF_SOURCE.iter().find(|name| params.text(name).is_some()) {
         return refused(format!(
@@ -38,8 +38,8 @@ pub(crate) async fn create_replica(context: &Context<'_>, source: &str) -> Reply
     if source.starts_with(&context.arn("db", "")) {
         return from_instance::create_replica(context, &id, tags, source).await;
     }
-    if let Some(far) = Far::of(context, "cluster:", source) {
-        let (cluster, following) = far_replica(context, tags, source, far).await?;
+    if let Some(far) = CrossRegionResource::of(context, "cluster:", source) {
+        let (cluster, following) = cross_region_replica(context, tags, source, far).await?;
         require_no_member(&following.source)?;
         return insert(context, &id, &cluster, || async {
             Ok(Txn::new().insert(&cluster.resource_id, &following))
@@ -71,13 +71,14 @@ pub(crate) async fn create_replica(context: &Context<'_>, source: &str) -> Reply
 
 /// Builds the records of a replica of another region's cluster. It starts from a snapshot, which the `regions` module requests and
 /// copies here.
-pub(crate) async fn far_replica(
-    context: &Context<'_>,
+pub(crate) async fn cross_region_replica(
+    context: &RequestContext<'_>,
     tags: Vec<Tag>,
     arn: &str,
-    far: Far,
-) -> Result<(Cluster, ClusterFollowing)> {
-    let found: Option<(Cluster, Volume)> = far.find(context, Wanted::Cluster).await?;
+    far: CrossRegionResource,
+) -> Result<(Cluster, CrossRegionClusterSource)> {
+    let found: Option<(Cluster, VolumeRecord)> =
+        far.find(context, RemoteLookupRequest::Cluster).await?;
     let (source, volume) = found.ok_or_else(|| RdsError::ClusterNotFound(arn.to_owned()))?;
     let is_available = matches!(
         source.status,
@@ -89,7 +90,7 @@ pub(crate) async fn far_replica(
             far.id
         )));
     }
-    far::key(context, source.settings.storage_encrypted)?;
+    cross_region::key(context, source.settings.storage_encrypted)?;
     let mut cluster = intent(
         context,
         settings::settings(context, &source.settings).await?,
@@ -102,7 +103,7 @@ pub(crate) async fn far_replica(
     });
     cluster.restore = Some(ClusterRestore {
         from: RestoreSource::Snapshot {
-            id: ClusterFollowing::seed(&cluster.resource_id),
+            id: CrossRegionClusterSource::seed(&cluster.resource_id),
             image: None,
         },
         holds_files: true,
@@ -111,15 +112,15 @@ pub(crate) async fn far_replica(
         asked_at: UnixMillis::now(),
         attempt: None,
     });
-    let following = ClusterFollowing {
+    let following = CrossRegionClusterSource {
         region: far.region,
         source,
-        contact: Contact::Pending,
+        contact: SourceRegionContact::Pending,
     };
     Ok((cluster, following))
 }
 
-async fn find_source(context: &Context<'_>, name: &str) -> Result<Stored<Cluster>> {
+async fn find_source(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord<Cluster>> {
     let stored = find(context, name).await?;
     require_readable(&stored)?;
     require_no_member(&stored.record)?;
@@ -133,9 +134,9 @@ async fn find_source(context: &Context<'_>, name: &str) -> Result<Stored<Cluster
 }
 
 /// `PromoteReadReplicaDBCluster`.
-pub(crate) async fn promote(context: &Context<'_>) -> Reply {
+pub(crate) async fn promote(context: &RequestContext<'_>) -> Reply {
     let here = context.list::<Cluster>().await?;
-    let far = context.list::<ClusterFollowing>().await?;
+    let far = context.list::<CrossRegionClusterSource>().await?;
     let far = far.into_iter().map(|stored| stored.record.source);
     let clusters = here
         .into_iter()
@@ -157,7 +158,7 @@ pub(crate) async fn promote(context: &Context<'_>) -> Reply {
 }
 
 fn promoted(
-    stored: &Stored<Cluster>,
+    stored: &StoredRecord<Cluster>,
     passwords: &BTreeMap<String, PasswordVerifier>,
 ) -> Result<Cluster> {
     let mut cluster = stored.record.clone();
@@ -183,10 +184,10 @@ fn promoted(
 /// The identifiers of the clusters that replicate this one; of those in other regions, the ARNs.
 pub(crate) fn replicas_of<'c>(
     cluster: &'c Cluster,
-    all: &'c [Stored<Cluster>],
-    followers: &'c [Stored<Follower>],
+    all: &'c [StoredRecord<Cluster>],
+    followers: &'c [StoredRecord<CrossRegionFollower>],
 ) -> impl Iterator<Item = &'c str> {
-    let follows = |other: &&Stored<Cluster>| {
+    let follows = |other: &&StoredRecord<Cluster>| {
         let source = other.record.replicates.as_ref();
         source.is_some_and(|source| source.resource_id == cluster.resource_id)
     };

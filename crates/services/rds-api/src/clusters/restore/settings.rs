@@ -7,12 +7,12 @@ use quorate_rds::model::{MajorUpgrade, Tag};
 use quorate_rds::offerings::{is_minor_upgrade, matches_version, version_asked};
 
 use crate::clusters::cluster::create::{check_free, complete, intent};
-use crate::members::AURORA_CLUSTERS;
-use crate::migration::later_version;
-use crate::{Context, Result, identifier, invalid, refused};
+use crate::request_params::AURORA_CLUSTERS;
+use crate::restore_upgrade::later_version;
+use crate::{RequestContext, Result, identifier, invalid, refused};
 
 /// Reads the restored cluster's `DBClusterIdentifier` from the request, and checks that it is valid and unused.
-pub(super) async fn new_id(context: &Context<'_>) -> Result<String> {
+pub(super) async fn new_id(context: &RequestContext<'_>) -> Result<String> {
     const NAME: &str = "DBClusterIdentifier";
     let id = identifier::new_id(&context.params, NAME)?;
     check_free(context, &id).await?;
@@ -21,7 +21,7 @@ pub(super) async fn new_id(context: &Context<'_>) -> Result<String> {
 
 /// Builds and validates a restored cluster's settings, from those of its `source` and from the request.
 pub(super) async fn settings(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     source: &ClusterSettings,
 ) -> Result<ClusterSettings> {
     context.require_key(&source.recorded)?;
@@ -49,7 +49,7 @@ pub(super) async fn settings(
 /// The settings of a restored cluster, where `requested` may be a later engine version. For a major one, also returns the upgrade
 /// to run after the restore.
 pub(super) async fn upgraded_settings(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     source: &ClusterSettings,
     requested: Option<&str>,
 ) -> Result<(ClusterSettings, ClusterUpgrades)> {
@@ -82,7 +82,7 @@ pub(super) async fn upgraded_settings(
 }
 
 /// Checks that a request to restore a cluster names no other engine or engine version than its source's.
-fn check_engine(context: &Context<'_>, source: &ClusterSettings) -> Result<()> {
+fn check_engine(context: &RequestContext<'_>, source: &ClusterSettings) -> Result<()> {
     let params = &context.params;
     if let Some(engine) = params.text("Engine").filter(|e| *e != source.engine) {
         return invalid(format!(
@@ -105,7 +105,7 @@ fn check_engine(context: &Context<'_>, source: &ClusterSettings) -> Result<()> {
 
 /// Builds the record of a new Aurora cluster whose volume gets its initial data from `restore`.
 pub(super) fn filled(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     settings: ClusterSettings,
     tags: Vec<Tag>,
     restore: ClusterRestore,

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use quorate_control::{Record, Stored, Txn, retry};
+use quorate_control::{Record, StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::ClusterSnapshot;
 use quorate_rds::model::reported_name;
-use quorate_wire::xml::Element;
+use quorate_wire::xml::XmlElement;
 
-use crate::clusters::snapshot::read::{find, require_available};
-use crate::{Context, RdsError, Reply, Result, invalid};
+use crate::clusters::snapshot::lookup::{find, require_available};
+use crate::{RdsError, Reply, RequestContext, Result, invalid};
 
 /// The only snapshot attribute: the accounts that may restore it.
 const RESTORE: &str = "restore";
@@ -26,8 +26,8 @@ pub(crate) trait SharedSnapshot: Record + Clone {
     /// The parameter that names the snapshot.
     const IDENTIFIER: &'static str;
 
-    async fn find(context: &Context<'_>, name: &str) -> Result<Stored<Self>>;
-    fn require_available(stored: &Stored<Self>) -> Result<()>;
+    async fn find(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord<Self>>;
+    fn require_available(stored: &StoredRecord<Self>) -> Result<()>;
     fn accounts(&mut self) -> &mut BTreeSet<String>;
 }
 
@@ -39,11 +39,11 @@ impl SharedSnapshot for ClusterSnapshot {
     ];
     const IDENTIFIER: &'static str = "DBClusterSnapshotIdentifier";
 
-    async fn find(context: &Context<'_>, name: &str) -> Result<Stored<Self>> {
+    async fn find(context: &RequestContext<'_>, name: &str) -> Result<StoredRecord<Self>> {
         find(context, name).await
     }
 
-    fn require_available(stored: &Stored<Self>) -> Result<()> {
+    fn require_available(stored: &StoredRecord<Self>) -> Result<()> {
         require_available(stored)
     }
 
@@ -53,14 +53,14 @@ impl SharedSnapshot for ClusterSnapshot {
 }
 
 /// `DescribeDBClusterSnapshotAttributes`, `DescribeDBSnapshotAttributes`.
-pub(crate) async fn describe<S: SharedSnapshot>(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe<S: SharedSnapshot>(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required(S::IDENTIFIER)?;
     let mut stored = S::find(context, name).await?;
     Ok(vec![to_element(context, &stored.id, &mut stored.record)])
 }
 
 /// `ModifyDBClusterSnapshotAttribute`, `ModifyDBSnapshotAttribute`.
-pub(crate) async fn modify<S: SharedSnapshot>(context: &Context<'_>) -> Reply {
+pub(crate) async fn modify<S: SharedSnapshot>(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let name = params.required(S::IDENTIFIER)?;
     let attribute = params.required("AttributeName")?;
@@ -100,17 +100,21 @@ pub(crate) async fn modify<S: SharedSnapshot>(context: &Context<'_>) -> Reply {
     .await
 }
 
-fn to_element<S: SharedSnapshot>(context: &Context<'_>, id: &str, snapshot: &mut S) -> Element {
+fn to_element<S: SharedSnapshot>(
+    context: &RequestContext<'_>,
+    id: &str,
+    snapshot: &mut S,
+) -> XmlElement {
     let ([result, one, all], identifier) = if context.of_cluster {
         (ClusterSnapshot::ELEMENTS, ClusterSnapshot::IDENTIFIER)
     } else {
         (S::ELEMENTS, S::IDENTIFIER)
     };
-    let values = Element::texts("AttributeValues", "AttributeValue", &*snapshot.accounts());
-    let attribute = Element::new(one)
+    let values = XmlElement::texts("AttributeValues", "AttributeValue", &*snapshot.accounts());
+    let attribute = XmlElement::new(one)
         .field("AttributeName", RESTORE)
         .with(values);
-    Element::new(result)
+    XmlElement::new(result)
         .field(identifier, reported_name(id))
-        .with(Element::new(all).with(attribute))
+        .with(XmlElement::new(all).with(attribute))
 }

@@ -2,19 +2,19 @@
 //! with the last snapshot that uses them.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::ClusterSnapshot;
+use quorate_rds::cross_region::{RemoteLookupRequest, pending_cluster_copy};
 use quorate_rds::events::snapshot_event;
 use quorate_rds::model::{EventCategory, SnapshotStatus};
-use quorate_rds::regions::{Wanted, cluster_arriving};
 
-use crate::clusters::snapshot::read::{find, free_id, require_available};
-use crate::clusters::snapshot::shape;
-use crate::far::{self, Far};
-use crate::{Context, RdsError, Reply, Result};
+use crate::clusters::snapshot::lookup::{find, free_id, require_available};
+use crate::clusters::snapshot::xml;
+use crate::cross_region::{self, CrossRegionResource};
+use crate::{RdsError, Reply, RequestContext, Result};
 
 /// `CopyDBClusterSnapshot`.
-pub(crate) async fn copy(context: &Context<'_>) -> Reply {
+pub(crate) async fn copy(context: &RequestContext<'_>) -> Reply {
     const TARGET: &str = "TargetDBClusterSnapshotIdentifier";
     let params = &context.params;
     let source = params.required("SourceDBClusterSnapshotIdentifier")?;
@@ -26,7 +26,7 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
         context.require_key(&original.settings.recorded)?;
         let is_far = original.status == SnapshotStatus::Creating;
         let settings = &mut original.settings;
-        if let Some(key) = far::key(context, is_far && settings.storage_encrypted)? {
+        if let Some(key) = cross_region::key(context, is_far && settings.storage_encrypted)? {
             if !settings.storage_encrypted {
                 return crate::refused(
                     "Cannot encrypt an unencrypted DB cluster snapshot when copying it.",
@@ -60,14 +60,14 @@ pub(crate) async fn copy(context: &Context<'_>) -> Reply {
             snapshot_event(now, &context.owner(), &id, message, EventCategory::Backup);
         let txn = txn.insert(&id, &snapshot).put(&event_id, &event);
         context.commit(txn).await?;
-        Ok(vec![shape::snapshot(context, &id, &snapshot)])
+        Ok(vec![xml::snapshot(context, &id, &snapshot)])
     })
     .await
 }
 
 /// The initial record of a snapshot copy, and a transaction that guards its source against concurrent deletion.
-async fn original(context: &Context<'_>, name: &str) -> Result<(ClusterSnapshot, Txn)> {
-    let Some(far) = Far::of(context, "cluster-snapshot:", name) else {
+async fn original(context: &RequestContext<'_>, name: &str) -> Result<(ClusterSnapshot, Txn)> {
+    let Some(far) = CrossRegionResource::of(context, "cluster-snapshot:", name) else {
         let stored = find(context, name).await?;
         require_available(&stored)?;
         let txn = Txn::new().hold(&stored);
@@ -80,15 +80,17 @@ async fn original(context: &Context<'_>, name: &str) -> Result<(ClusterSnapshot,
             txn,
         ));
     };
-    let found = far.find(context, Wanted::ClusterSnapshot).await?;
+    let found = far
+        .find(context, RemoteLookupRequest::ClusterSnapshot)
+        .await?;
     let record = found.ok_or_else(|| RdsError::ClusterSnapshotNotFound(name.to_owned()))?;
-    let stored = Stored {
+    let stored = StoredRecord {
         id: far.id,
         revision: quorate_base::Revision::default(),
         record,
     };
     require_available(&stored)?;
-    let mut copy = cluster_arriving(&context.region.name, name.to_owned(), stored.record);
+    let mut copy = pending_cluster_copy(&context.region.name, name.to_owned(), stored.record);
     copy.settings.zones.clone_from(&context.region.zones);
     Ok((copy, Txn::new()))
 }

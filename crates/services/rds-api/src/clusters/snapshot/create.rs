@@ -1,20 +1,20 @@
 //! `CreateDBClusterSnapshot`, and the last snapshot of a cluster that is deleted.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus};
-use quorate_rds::clusters::records;
+use quorate_rds::clusters::transitions;
 use quorate_rds::events::snapshot_event;
 use quorate_rds::model::{EventCategory, Tag};
 
 use crate::clusters::cluster;
 use crate::clusters::cluster::lifecycle::require_available;
-use crate::clusters::snapshot::read::free_id;
-use crate::clusters::snapshot::shape;
-use crate::{Context, RdsError, Reply, Result};
+use crate::clusters::snapshot::lookup::free_id;
+use crate::clusters::snapshot::xml;
+use crate::{RdsError, Reply, RequestContext, Result};
 
 /// `CreateDBClusterSnapshot`.
-pub(crate) async fn create(context: &Context<'_>) -> Reply {
+pub(crate) async fn create(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     const NAME: &str = "DBClusterSnapshotIdentifier";
     let name = params.required(NAME)?;
@@ -28,17 +28,17 @@ pub(crate) async fn create(context: &Context<'_>) -> Reply {
             status: ClusterStatus::BackingUp,
             ..stored.record.clone()
         };
-        let txn = records::change_in(txn, &stored, &record);
+        let txn = transitions::change_in(txn, &stored, &record);
         context.commit(txn).await?;
-        Ok(vec![shape::snapshot(context, &id, &snapshot)])
+        Ok(vec![xml::snapshot(context, &id, &snapshot)])
     })
     .await
 }
 
 /// Builds the record of a new DB cluster snapshot. Returns its identifier, the record, and the transaction that writes it.
 pub(crate) async fn intent(
-    context: &Context<'_>,
-    stored: &Stored<Cluster>,
+    context: &RequestContext<'_>,
+    stored: &StoredRecord<Cluster>,
     (parameter, name): (&str, &str),
     tags: &[Tag],
     is_final: bool,

@@ -1,15 +1,15 @@
 //! `DeleteDBClusterSnapshot`.
 
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 use quorate_rds::clusters::model::{Cluster, ClusterSnapshot, ClusterStatus};
-use quorate_rds::model::{Desired, SnapshotStatus};
+use quorate_rds::model::{DesiredState, SnapshotStatus};
 
-use crate::clusters::snapshot::read::{find, require_available};
-use crate::clusters::snapshot::shape;
-use crate::{Context, RdsError, Reply};
+use crate::clusters::snapshot::lookup::{find, require_available};
+use crate::clusters::snapshot::xml;
+use crate::{RdsError, Reply, RequestContext};
 
 /// `DeleteDBClusterSnapshot`. Its archived objects and its record are removed soon afterwards.
-pub(crate) async fn delete(context: &Context<'_>) -> Reply {
+pub(crate) async fn delete(context: &RequestContext<'_>) -> Reply {
     let name = context.params.required("DBClusterSnapshotIdentifier")?;
     retry(|| async {
         let stored = find(context, name).await?;
@@ -21,7 +21,7 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
         if stored.record.status != SnapshotStatus::Failed {
             require_available(&stored)?;
         }
-        let clusters: Vec<Stored<Cluster>> = context.list().await?;
+        let clusters: Vec<StoredRecord<Cluster>> = context.list().await?;
         if let Some(reader) = clusters.iter().find(|cluster| reads(cluster, &stored.id)) {
             return Err(RdsError::InvalidClusterSnapshotState(format!(
                 "DB cluster snapshot {} is being restored to DB cluster {}.",
@@ -34,15 +34,15 @@ pub(crate) async fn delete(context: &Context<'_>) -> Reply {
         };
         let txn = Txn::new().replace(&stored, &snapshot);
         context.commit(txn).await?;
-        Ok(vec![shape::snapshot(context, &stored.id, &snapshot)])
+        Ok(vec![xml::snapshot(context, &stored.id, &snapshot)])
     })
     .await
 }
 
 /// Whether this cluster is currently being restored from the given snapshot.
-fn reads(cluster: &Stored<Cluster>, snapshot: &str) -> bool {
+fn reads(cluster: &StoredRecord<Cluster>, snapshot: &str) -> bool {
     let restore = cluster.record.restore.as_ref();
-    cluster.record.desired == Desired::Running
+    cluster.record.desired == DesiredState::Running
         && cluster.record.status != ClusterStatus::IncompatibleRestore
         && restore.and_then(|r| r.source_snapshot()) == Some(snapshot)
 }

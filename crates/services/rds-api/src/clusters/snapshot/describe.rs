@@ -1,18 +1,18 @@
 //! `DescribeDBClusterSnapshots`.
 
-use quorate_control::Stored;
+use quorate_control::StoredRecord;
 use quorate_rds::clusters::model::ClusterSnapshot;
 use quorate_rds::model::{Snapshot, cluster_named, reported_name};
 use quorate_wire::page::PageRequest;
-use quorate_wire::query::Params;
-use quorate_wire::xml::Element;
+use quorate_wire::query::QueryParams;
+use quorate_wire::xml::XmlElement;
 
 use crate::clusters::cluster;
 use crate::clusters::multi_az;
-use crate::clusters::snapshot::read::id_of;
-use crate::clusters::snapshot::shape;
-use crate::filter::Filters;
-use crate::{Context, RdsError, Reply, Result, invalid};
+use crate::clusters::snapshot::lookup::id_of;
+use crate::clusters::snapshot::xml;
+use crate::filter::DescribeFilters;
+use crate::{RdsError, Reply, RequestContext, Result, invalid};
 
 const FILTERS: [&str; 5] = [
     "db-cluster-id",
@@ -26,7 +26,7 @@ const FILTERS: [&str; 5] = [
 const TYPES: [&str; 5] = ["automated", "manual", "shared", "public", "awsbackup"];
 
 /// Reads and validates the `SnapshotType` by which the request filters snapshots.
-pub(crate) fn check_type<'a>(params: &Params<'a>) -> Result<Option<&'a str>> {
+pub(crate) fn check_type<'a>(params: &QueryParams<'a>) -> Result<Option<&'a str>> {
     let kind = params.text("SnapshotType");
     if let Some(unknown) = kind.filter(|kind| !TYPES.contains(kind)) {
         return invalid(format!(
@@ -38,10 +38,10 @@ pub(crate) fn check_type<'a>(params: &Params<'a>) -> Result<Option<&'a str>> {
 }
 
 /// `DescribeDBClusterSnapshots`.
-pub(crate) async fn describe(context: &Context<'_>) -> Reply {
+pub(crate) async fn describe(context: &RequestContext<'_>) -> Reply {
     let params = &context.params;
     let page = PageRequest::read(params)?;
-    let filters = Filters::read(params, &FILTERS)?;
+    let filters = DescribeFilters::read(params, &FILTERS)?;
     let kind = check_type(params)?;
     let of_cluster = params.text("DBClusterIdentifier");
     let of_cluster = of_cluster.map(|name| cluster::id_of(context, name));
@@ -79,25 +79,25 @@ struct SnapshotView {
     cluster_resource_id: String,
     kind: &'static str,
     engine: String,
-    element: Element,
+    element: XmlElement,
 }
 
-async fn all(context: &Context<'_>) -> Result<Vec<SnapshotView>> {
-    let of_aurora: Vec<Stored<ClusterSnapshot>> = context.list().await?;
+async fn all(context: &RequestContext<'_>) -> Result<Vec<SnapshotView>> {
+    let of_aurora: Vec<StoredRecord<ClusterSnapshot>> = context.list().await?;
     let of_aurora = of_aurora
         .into_iter()
-        .map(|Stored { id, record, .. }| SnapshotView {
-            element: shape::snapshot(context, &id, &record),
+        .map(|StoredRecord { id, record, .. }| SnapshotView {
+            element: xml::snapshot(context, &id, &record),
             kind: record.kind(),
             cluster: record.cluster,
             cluster_resource_id: record.cluster_resource_id,
             engine: record.settings.engine,
             id,
         });
-    let of_multi_az: Vec<Stored<Snapshot>> = context.list().await?;
+    let of_multi_az: Vec<StoredRecord<Snapshot>> = context.list().await?;
     let of_multi_az = of_multi_az
         .into_iter()
-        .filter_map(|Stored { id, record, .. }| {
+        .filter_map(|StoredRecord { id, record, .. }| {
             Some(SnapshotView {
                 element: multi_az::snapshot(context, &id, &record),
                 kind: record.kind(),

@@ -5,8 +5,8 @@ mod copy;
 mod create;
 mod delete;
 mod describe;
-mod read;
-mod shape;
+mod lookup;
+mod xml;
 
 pub(crate) use attributes::{
     SharedSnapshot, describe as describe_attributes, modify as modify_attribute,
@@ -15,4 +15,4 @@ pub(crate) use copy::copy;
 pub(crate) use create::{create, intent};
 pub(crate) use delete::delete;
 pub(crate) use describe::{check_type, describe};
-pub(crate) use read::{find, require_available};
+pub(crate) use lookup::{find, require_available};

@@ -2,14 +2,14 @@
 
 use quorate_control::Endpoint;
 use quorate_rds::clusters::model::ClusterStatus;
-use quorate_rds::model::{Desired, Host};
+use quorate_rds::model::{DesiredState, HostEngineList};
 
-use super::world::CREATE;
-use crate::tests::world::World;
+use super::fixture::CREATE;
+use crate::tests::fixture::ApiFixture;
 
 #[tokio::test]
 async fn creation_writes_an_intent_and_two_endpoints_together() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let answer = world
         .ok(&format!(
             "{CREATE}Orders&EngineVersion=15&DatabaseName=shop&Tags.Tag.1.Key=team&Tags.Tag.1.Value=a"
@@ -27,7 +27,7 @@ async fn creation_writes_an_intent_and_two_endpoints_together() {
     assert!(!format!("{answer:?}").contains("secret99"));
 
     let cluster = world.cluster("orders").await.record;
-    assert_eq!(cluster.desired, Desired::Running);
+    assert_eq!(cluster.desired, DesiredState::Running);
     assert_eq!(
         cluster.settings.parameter_group,
         "default.aurora-postgresql15"
@@ -49,7 +49,7 @@ async fn creation_writes_an_intent_and_two_endpoints_together() {
 
 #[tokio::test]
 async fn requests_that_break_a_rule_are_refused_with_awss_code_and_leave_nothing() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     for (change, code) in [
         ("1x", "InvalidParameterValue"),
         ("x&EngineVersion=9.6", "InvalidParameterCombination"),
@@ -84,14 +84,18 @@ async fn requests_that_break_a_rule_are_refused_with_awss_code_and_leave_nothing
 
 #[tokio::test]
 async fn hosts_that_cannot_mount_refuse_with_the_remedy() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     for zone in ["a", "b", "c"] {
-        let refuse = |host: &mut Host| {
+        let refuse = |host: &mut HostEngineList| {
             host.volumes_refused = Some("/dev/fuse cannot be opened: modprobe fuse".into());
             true
         };
         let id = format!("us-east-1{zone}-1");
-        world.catalog.update::<Host>(&id, refuse).await.unwrap();
+        world
+            .catalog
+            .update::<HostEngineList>(&id, refuse)
+            .await
+            .unwrap();
     }
     let (_, code, message) = world.refused(&format!("{CREATE}x")).await;
     assert_eq!(code, "InsufficientDBInstanceCapacity");
@@ -100,7 +104,7 @@ async fn hosts_that_cannot_mount_refuse_with_the_remedy() {
 
 #[tokio::test]
 async fn clusters_are_found_by_name_arn_and_filter() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["one-1", "one-2"]).await;
     world.cluster_with("two", &[]).await;
     let describe = async |query: &str| {
@@ -146,7 +150,7 @@ async fn clusters_are_found_by_name_arn_and_filter() {
 
 #[tokio::test]
 async fn a_cluster_is_deleted_when_nothing_stands_against_it() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["one-1"]).await;
     let delete = "Action=DeleteDBCluster&DBClusterIdentifier=one";
     for (more, code) in [
@@ -179,13 +183,13 @@ async fn a_cluster_is_deleted_when_nothing_stands_against_it() {
     let cluster = world.cluster("one").await.record;
     assert_eq!(
         (cluster.desired, cluster.status),
-        (Desired::Deleted, ClusterStatus::Deleting)
+        (DesiredState::Deleted, ClusterStatus::Deleting)
     );
 }
 
 #[tokio::test]
 async fn what_is_not_there_is_an_empty_list_or_a_clear_refusal() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let filter = "&Filters.Filter.1.Name=db-cluster-id&Filters.Filter.1.Values.Value.1=arn:x";
     for action in ["DescribeGlobalClusters", "DescribeDBClusterSnapshots"] {
         let answer = world.ok(&format!("Action={action}{filter}")).await;

@@ -3,12 +3,12 @@
 use quorate_control::Endpoint;
 use quorate_rds::clusters::fixture::address;
 
-use crate::tests::world::World;
+use crate::tests::fixture::ApiFixture;
 
 const CREATE: &str =
     "Action=CreateDBClusterEndpoint&DBClusterIdentifier=one&DBClusterEndpointIdentifier=";
 
-async fn targets(world: &World, name: &str) -> Option<Vec<std::net::SocketAddr>> {
+async fn targets(world: &ApiFixture, name: &str) -> Option<Vec<std::net::SocketAddr>> {
     let id = format!("rds-cluster-custom:{name}");
     let endpoint = world.catalog.read::<Endpoint>(&id).await.unwrap()?;
     Some(endpoint.record.targets)
@@ -16,7 +16,7 @@ async fn targets(world: &World, name: &str) -> Option<Vec<std::net::SocketAddr>>
 
 #[tokio::test]
 async fn an_endpoint_leads_to_its_members_changes_and_goes() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a", "b", "c"]).await;
     let answer = world
         .ok(&format!(
@@ -52,7 +52,7 @@ async fn an_endpoint_leads_to_its_members_changes_and_goes() {
 
 #[tokio::test]
 async fn every_endpoint_of_a_cluster_is_described() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a"]).await;
     world.ok(&format!("{CREATE}mine&EndpointType=READER")).await;
     let describe = async |query: &str| {
@@ -76,7 +76,7 @@ async fn every_endpoint_of_a_cluster_is_described() {
 
 #[tokio::test]
 async fn endpoints_that_break_a_rule_are_refused() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a"]).await;
     world.ok(&format!("{CREATE}mine&EndpointType=ANY")).await;
     for (change, code) in [

@@ -2,8 +2,8 @@
 
 use quorate_rds::clusters::model::ClusterParameterGroup;
 
-use super::world::{CREATE, MEMBER};
-use crate::tests::world::World;
+use super::fixture::{CREATE, MEMBER};
+use crate::tests::fixture::ApiFixture;
 
 const GROUP: &str = "&DBClusterParameterGroupName=mine";
 const CREATE_GROUP: &str = "Action=CreateDBClusterParameterGroup&Description=d\
@@ -11,7 +11,7 @@ const CREATE_GROUP: &str = "Action=CreateDBClusterParameterGroup&Description=d\
 
 #[tokio::test]
 async fn a_group_is_made_set_described_reset_and_deleted() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let answer = world.ok(&format!("{CREATE_GROUP}Mine")).await;
     assert_eq!(
         answer.text("DBClusterParameterGroup/DBClusterParameterGroupArn"),
@@ -54,7 +54,7 @@ async fn a_group_is_made_set_described_reset_and_deleted() {
 
 #[tokio::test]
 async fn groups_in_use_and_default_groups_stay() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.ok(&format!("{CREATE_GROUP}mine")).await;
     world
         .ok(&format!("{CREATE}one&EngineVersion=15{GROUP}"))
@@ -79,7 +79,7 @@ async fn groups_in_use_and_default_groups_stay() {
 
 #[tokio::test]
 async fn groups_of_members_are_db_parameter_groups_of_auroras_family() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world
         .ok(
             "Action=CreateDBParameterGroup&Description=d&DBParameterGroupFamily=aurora-postgresql15\
@@ -100,7 +100,7 @@ async fn groups_of_members_are_db_parameter_groups_of_auroras_family() {
 
 #[tokio::test]
 async fn whatever_a_cluster_has_takes_tags() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.ok(&format!("{CREATE_GROUP}mine")).await;
     world.cluster_with("one", &["a"]).await;
     world

@@ -1,15 +1,15 @@
 //! Tests of creating, describing and deleting Aurora cluster members, which share one namespace with other DB instances.
 
 use quorate_control::Endpoint;
-use quorate_engines::logs::EngineLog;
-use quorate_rds::clusters::model::{ClusterStatus, MemberDesired, MemberName};
+use quorate_engines::logs::EngineLogKind;
+use quorate_rds::clusters::model::{ClusterStatus, MemberDesiredState, MemberNameRecord};
 
-use super::world::MEMBER;
-use crate::tests::world::{self, World};
+use super::fixture::MEMBER;
+use crate::tests::fixture::{self, ApiFixture};
 
 #[tokio::test]
 async fn a_member_is_written_with_its_name_and_endpoint_and_shown_with_its_cluster() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("orders", &[]).await;
     let answer = world
         .ok(&format!(
@@ -35,7 +35,7 @@ async fn a_member_is_written_with_its_name_and_endpoint_and_shown_with_its_clust
         Some("default:aurora-postgresql-15")
     );
     let catalog = &world.catalog;
-    let name = catalog.read::<MemberName>("orders-1").await.unwrap();
+    let name = catalog.read::<MemberNameRecord>("orders-1").await.unwrap();
     let cluster = world.cluster("orders").await.record;
     assert_eq!(name.unwrap().record.cluster, cluster.resource_id);
     let endpoint = catalog.read::<Endpoint>("rds:orders-1").await.unwrap();
@@ -45,7 +45,7 @@ async fn a_member_is_written_with_its_name_and_endpoint_and_shown_with_its_clust
 
 #[tokio::test]
 async fn instances_and_members_share_one_namespace_and_one_list() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.available("b", "").await;
     world.cluster_with("orders", &["a", "c"]).await;
     let describe = async |query: &str| {
@@ -66,7 +66,7 @@ async fn instances_and_members_share_one_namespace_and_one_list() {
     let arn = "arn:aws:rds:us-east-1:123456789012:cluster:orders";
     assert_eq!(describe(&filter("db-cluster-id", arn)).await, "a c");
 
-    let ordinary = world.refused(&format!("{}a", world::CREATE)).await;
+    let ordinary = world.refused(&format!("{}a", fixture::CREATE)).await;
     let member = world
         .refused(&format!("{MEMBER}orders&DBInstanceIdentifier=b"))
         .await;
@@ -80,7 +80,7 @@ async fn instances_and_members_share_one_namespace_and_one_list() {
 
 #[tokio::test]
 async fn what_belongs_to_the_cluster_is_refused_of_a_member() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("orders", &[]).await;
     for (change, code) in [
         ("&AllocatedStorage=20", "InvalidParameterCombination"),
@@ -124,7 +124,7 @@ async fn what_belongs_to_the_cluster_is_refused_of_a_member() {
 
 #[tokio::test]
 async fn clients_may_say_what_is_so_anyway() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("orders", &[]).await;
     world
         .ok(&format!(
@@ -135,7 +135,7 @@ async fn clients_may_say_what_is_so_anyway() {
 
 #[tokio::test]
 async fn a_deleted_member_is_deleting_and_is_deleted_once() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("orders", &["a", "b"]).await;
     let delete = "Action=DeleteDBInstance&DBInstanceIdentifier=a";
     let (_, code, _) = world
@@ -145,14 +145,14 @@ async fn a_deleted_member_is_deleting_and_is_deleted_once() {
     let answer = world.ok(delete).await;
     assert_eq!(answer.text("DBInstance/DBInstanceStatus"), Some("deleting"));
     let cluster = world.cluster("orders").await.record;
-    assert_eq!(cluster.members["a"].desired, MemberDesired::Deleted);
+    assert_eq!(cluster.members["a"].desired, MemberDesiredState::Deleted);
     let (_, code, _) = world.refused(delete).await;
     assert_eq!(code, "InvalidDBInstanceState");
 }
 
 #[tokio::test]
 async fn a_stopped_cluster_neither_gains_nor_loses_members() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("orders", &["a"]).await;
     world
         .change_cluster("orders", |c| c.status = ClusterStatus::Stopped)
@@ -178,11 +178,11 @@ async fn a_stopped_cluster_neither_gains_nor_loses_members() {
 
 #[tokio::test]
 async fn a_member_has_the_log_files_of_its_own_engine() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("orders", &["one", "two"]).await;
     let member = world.cluster("orders").await.record.members["two"].clone();
     let node = world.nodes.0.path().join(member.node.unwrap().as_str());
-    let log = EngineLog::Mariadb.below(&node.join(member.resource_id));
+    let log = EngineLogKind::Mariadb.below(&node.join(member.resource_id));
     std::fs::create_dir_all(log.parent().unwrap()).unwrap();
     std::fs::write(log, "ready for connections\n").unwrap();
     let read = "Action=DownloadDBLogFilePortion&LogFileName=error/mysql-error.log&Marker=&DBInstanceIdentifier=";

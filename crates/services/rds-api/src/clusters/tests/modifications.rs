@@ -1,17 +1,17 @@
 //! Tests of modifying, rebooting, failing over, stopping and starting clusters and their members.
 
-use quorate_rds::clusters::model::{ClusterOrder, ClusterStatus, MemberOrder};
-use quorate_rds::model::{Desired, MemberState, Status};
+use quorate_rds::clusters::model::{ClusterOperation, ClusterStatus, MemberOperation};
+use quorate_rds::model::{DesiredState, InstanceStatus, MemberState};
 
-use super::world::CREATE;
-use crate::tests::world::World;
+use super::fixture::CREATE;
+use crate::tests::fixture::ApiFixture;
 
 const MODIFY: &str = "Action=ModifyDBCluster&DBClusterIdentifier=one";
 const MODIFY_MEMBER: &str = "Action=ModifyDBInstance&DBInstanceIdentifier=a";
 
 #[tokio::test]
 async fn settings_of_a_cluster_change_at_once() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a"]).await;
     let answer = world
         .ok(&format!(
@@ -34,7 +34,7 @@ async fn settings_of_a_cluster_change_at_once() {
 
 #[tokio::test]
 async fn a_password_waits_for_no_window() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a"]).await;
     let call = format!("{MODIFY}&MasterUserPassword=another99");
     let answer = world.ok(&call).await;
@@ -50,7 +50,7 @@ async fn a_password_waits_for_no_window() {
 
 #[tokio::test]
 async fn a_new_name_and_a_new_port_must_be_free() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a"]).await;
     world.cluster_with("two", &[]).await;
     let taken = world.cluster("two").await.record.endpoints.writer.port;
@@ -94,7 +94,7 @@ async fn a_new_name_and_a_new_port_must_be_free() {
 
 #[tokio::test]
 async fn a_failover_is_ordered_when_there_is_somebody_to_go_to() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a", "b"]).await;
     let call = "Action=FailoverDBCluster&DBClusterIdentifier=one";
     for target in ["a", "none"] {
@@ -109,7 +109,7 @@ async fn a_failover_is_ordered_when_there_is_somebody_to_go_to() {
     assert_eq!(answer.text("DBCluster/Status"), Some("failing-over"));
     let to = Some("b".to_owned());
     let order = world.cluster("one").await.record.order;
-    assert_eq!(order, Some(ClusterOrder::Failover { to }));
+    assert_eq!(order, Some(ClusterOperation::Failover { to }));
     let (_, code, _) = world.refused(call).await;
     assert_eq!(code, "InvalidDBClusterStateFault", "one at a time");
 
@@ -126,7 +126,7 @@ async fn a_failover_is_ordered_when_there_is_somebody_to_go_to() {
 
 #[tokio::test]
 async fn a_cluster_is_stopped_and_started_with_its_members() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a", "b"]).await;
     let answer = world
         .ok("Action=StopDBCluster&DBClusterIdentifier=one")
@@ -135,7 +135,11 @@ async fn a_cluster_is_stopped_and_started_with_its_members() {
     let cluster = world.cluster("one").await.record;
     assert_eq!(
         (cluster.desired, cluster.status, cluster.members["b"].status),
-        (Desired::Stopped, ClusterStatus::Stopping, Status::Stopping)
+        (
+            DesiredState::Stopped,
+            ClusterStatus::Stopping,
+            InstanceStatus::Stopping
+        )
     );
     for action in ["StopDBCluster", "StartDBCluster", "FailoverDBCluster"] {
         let (_, code, _) = world
@@ -153,13 +157,13 @@ async fn a_cluster_is_stopped_and_started_with_its_members() {
     let cluster = world.cluster("one").await.record;
     assert_eq!(
         (cluster.desired, cluster.members["a"].status),
-        (Desired::Running, Status::Starting)
+        (DesiredState::Running, InstanceStatus::Starting)
     );
 }
 
 #[tokio::test]
 async fn members_reboot_one_by_one_and_never_with_failover() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a"]).await;
     let (_, code, _) = world
         .refused("Action=RebootDBCluster&DBClusterIdentifier=one")
@@ -174,14 +178,14 @@ async fn members_reboot_one_by_one_and_never_with_failover() {
         Some("rebooting")
     );
     let member = world.cluster("one").await.record.members["a"].clone();
-    assert_eq!(member.order, Some(MemberOrder::Reboot));
+    assert_eq!(member.order, Some(MemberOperation::Reboot));
     let (_, code, _) = world.refused(call).await;
     assert_eq!(code, "InvalidDBInstanceState");
 }
 
 #[tokio::test]
 async fn a_members_own_settings_change_and_the_clusters_are_refused() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a", "b"]).await;
     let answer = world
         .ok(&format!(

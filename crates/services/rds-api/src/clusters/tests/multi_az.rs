@@ -2,11 +2,11 @@
 
 use quorate_base::{Epoch, NodeId, UnixMillis};
 use quorate_control::Endpoint;
-use quorate_rds::clusters::model::MemberName;
+use quorate_rds::clusters::model::MemberNameRecord;
 use quorate_rds::clusters::multi_az::endpoints;
-use quorate_rds::model::{Instance, MemberState, Order, Status, id_of_cluster};
+use quorate_rds::model::{Instance, InstanceOperation, InstanceStatus, MemberState, id_of_cluster};
 
-use crate::tests::world::World;
+use crate::tests::fixture::ApiFixture;
 
 const CREATE: &str = "Action=CreateDBCluster&Version=2014-10-31&Engine=postgres&DBClusterInstanceClass=db.m5d.large\
      &MasterUsername=app&MasterUserPassword=secret99&AllocatedStorage=100&DBClusterIdentifier=";
@@ -28,11 +28,11 @@ fn place(instance: &mut Instance) {
         topology.set_state(&node(letter), MemberState::Running, UnixMillis(0));
         topology.set_address(&node(letter), ([127, 0, 0, 1], port).into());
     }
-    instance.status = Status::Available;
+    instance.status = InstanceStatus::Available;
 }
 
-async fn trio() -> (World, String) {
-    let world = World::new().await;
+async fn trio() -> (ApiFixture, String) {
+    let world = ApiFixture::new().await;
     world.ok(&format!("{CREATE}Trio&EngineVersion=15")).await;
     let id = id_of_cluster("trio");
     world.change(&id, place).await;
@@ -41,7 +41,7 @@ async fn trio() -> (World, String) {
 
 #[tokio::test]
 async fn a_cluster_comes_with_its_instances_endpoints_and_names() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.ok(GROUP).await;
     let answer = world
         .ok(&format!(
@@ -69,7 +69,7 @@ async fn a_cluster_comes_with_its_instances_endpoints_and_names() {
         assert!(
             world
                 .catalog
-                .read::<MemberName>(name)
+                .read::<MemberNameRecord>(name)
                 .await
                 .unwrap()
                 .is_some()
@@ -84,7 +84,7 @@ async fn a_cluster_comes_with_its_instances_endpoints_and_names() {
                 .is_some()
         );
     }
-    let taken = format!("{}trio-instance-1", crate::tests::world::CREATE);
+    let taken = format!("{}trio-instance-1", crate::tests::fixture::CREATE);
     assert_eq!(world.refused(&taken).await.1, "DBInstanceAlreadyExists");
     let (_, code, why) = world
         .refused("Action=DeleteDBClusterParameterGroup&Version=2014-10-31&DBClusterParameterGroupName=tuned")
@@ -96,7 +96,7 @@ async fn a_cluster_comes_with_its_instances_endpoints_and_names() {
 
 #[tokio::test]
 async fn requests_that_break_a_rule_are_refused_and_leave_nothing() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     for (change, code) in [
         ("1x", "InvalidParameterValue"),
         ("x&StorageType=gp2", "InvalidParameterCombination"),
@@ -155,7 +155,7 @@ async fn a_failover_may_name_a_reader_and_instances_may_only_restart() {
     let answer = world.ok(&format!("{failover}trio-instance-3")).await;
     assert_eq!(answer.text("DBCluster/Status"), Some("failing-over"));
     let record = world.instance(&id).await;
-    assert_eq!(record.order, Some(Order::RebootWithFailover));
+    assert_eq!(record.order, Some(InstanceOperation::RebootWithFailover));
     assert_eq!(record.cluster.unwrap().next_writer, Some(node('c').zone()));
 
     let replica = "Action=CreateDBInstanceReadReplica&Version=2014-10-31&SourceDBClusterIdentifier=trio\

@@ -1,10 +1,10 @@
 //! Clusters of `aurora-mysql`, which hosts run with MySQL or MariaDB.
 
-use quorate_control::{Endpoint, EndpointProtocol, Stored, Txn};
+use quorate_control::{Endpoint, EndpointProtocol, StoredRecord, Txn};
 use quorate_rds::clusters::model::ClusterStatus;
-use quorate_rds::model::{EngineVersion, Host};
+use quorate_rds::model::{EngineVersion, HostEngineList};
 
-use crate::tests::world::World;
+use crate::tests::fixture::ApiFixture;
 
 const VERSION: &str = "8.0.mysql_aurora.3.mariadb.10.11.19";
 const CREATE: &str = "Action=CreateDBCluster&Engine=aurora-mysql&MasterUsername=admin&MasterUserPassword=secret99\
@@ -13,8 +13,8 @@ const MEMBER: &str =
     "Action=CreateDBInstance&DBInstanceClass=db.r6g.large&DBClusterIdentifier=c&Engine=";
 
 /// Registers an engine version on the given number of hosts.
-async fn install(world: &World, engine: &str, version: &str, hosts: usize) {
-    let all = world.catalog.list::<Host>().await.unwrap();
+async fn install(world: &ApiFixture, engine: &str, version: &str, hosts: usize) {
+    let all = world.catalog.list::<HostEngineList>().await.unwrap();
     for stored in all.into_iter().take(hosts) {
         let mut host = stored.record.clone();
         host.engines.push(EngineVersion {
@@ -30,8 +30,8 @@ async fn install(world: &World, engine: &str, version: &str, hosts: usize) {
 }
 
 /// A test region whose hosts have MariaDB installed, as well as PostgreSQL.
-async fn world() -> World {
-    let world = World::new().await;
+async fn world() -> ApiFixture {
+    let world = ApiFixture::new().await;
     install(&world, "mariadb", "10.11.19", usize::MAX).await;
     world
 }
@@ -59,7 +59,8 @@ async fn a_cluster_is_made_of_what_aws_calls_its_versions() {
     let cluster = world.cluster("a").await.record;
     assert_eq!(cluster.settings.port_asked, 3306);
     assert!(cluster.settings.master_verifier.expose().starts_with('*'));
-    let endpoint: Option<Stored<Endpoint>> = world.catalog.read("rds-cluster:a").await.unwrap();
+    let endpoint: Option<StoredRecord<Endpoint>> =
+        world.catalog.read("rds-cluster:a").await.unwrap();
     assert_eq!(endpoint.unwrap().record.protocol, EndpointProtocol::Opaque);
     world
         .change_cluster("a", |cluster| cluster.status = ClusterStatus::Available)
@@ -129,7 +130,7 @@ async fn a_member_is_of_its_clusters_engine() {
 
 #[tokio::test]
 async fn a_region_without_mariadb_names_the_package() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let (_, code, message) = world.refused(&format!("{CREATE}c")).await;
     assert_eq!(code, "InsufficientDBInstanceCapacity");
     assert!(

@@ -2,15 +2,15 @@
 
 use quorate_rds::clusters::model::{ClusterStatus, RestoreSource};
 
-use crate::tests::world::World;
+use crate::tests::fixture::ApiFixture;
 
 const REPLICATE: &str = "Action=CreateDBCluster&Engine=aurora-postgresql&DBClusterIdentifier=";
 const OF_ONE: &str = "&ReplicationSourceIdentifier=arn:aws:rds:us-east-1:123456789012:cluster:one";
 const PROMOTE: &str = "Action=PromoteReadReplicaDBCluster&DBClusterIdentifier=";
 
 /// Creates the test cluster `one`, and its replica cluster `two`, which has no DB instance yet.
-async fn with_replica() -> World {
-    let world = World::new().await;
+async fn with_replica() -> ApiFixture {
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["one-1"]).await;
     world.with_volume("one").await;
     let answer = world.ok(&format!("{REPLICATE}two{OF_ONE}")).await;

@@ -1,15 +1,15 @@
 //! Snapshots and restores: asked for, described, copied, shared, deleted, refused.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 use quorate_rds::clusters::model::{
     Cluster, ClusterBackup, ClusterSnapshot, ClusterStatus, LogChain, LogRun, RestoreSource,
     SnapshotImage,
 };
-use quorate_rds::model::{Desired, SnapshotStatus, Tag};
+use quorate_rds::model::{DesiredState, SnapshotStatus, Tag};
 use quorate_volume::protocol::Lsn;
 
-use crate::tests::world::World;
+use crate::tests::fixture::ApiFixture;
 
 const TAKE: &str = "Action=CreateDBClusterSnapshot&DBClusterIdentifier=one\
      &DBClusterSnapshotIdentifier=";
@@ -18,8 +18,8 @@ const RESTORE: &str =
 const LATEST: &str = "Action=RestoreDBClusterToPointInTime&UseLatestRestorableTime=true\
      &SourceDBClusterIdentifier=one&DBClusterIdentifier=";
 
-impl World {
-    async fn snapshot(&self, id: &str) -> Stored<ClusterSnapshot> {
+impl ApiFixture {
+    async fn snapshot(&self, id: &str) -> StoredRecord<ClusterSnapshot> {
         self.catalog.read(id).await.unwrap().unwrap()
     }
 
@@ -42,8 +42,8 @@ impl World {
     }
 
     /// Creates a test region that has a cluster with an available snapshot.
-    async fn with_snapshot() -> World {
-        let world = World::new().await;
+    async fn with_snapshot() -> ApiFixture {
+        let world = ApiFixture::new().await;
         world.cluster_with("one", &["one-1"]).await;
         world.ok(&format!("{TAKE}Snap")).await;
         world.taken("snap").await;
@@ -63,7 +63,7 @@ impl World {
 
 #[tokio::test]
 async fn a_snapshot_is_an_intent_and_its_cluster_backs_up() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["one-1"]).await;
     let answer = world
         .ok(&format!(
@@ -88,7 +88,7 @@ async fn a_snapshot_is_an_intent_and_its_cluster_backs_up() {
 
 #[tokio::test]
 async fn tags_of_the_request_stand_alone_and_those_of_the_cluster_are_copied_without() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["one-1"]).await;
     world
         .change_cluster("one", |cluster| {
@@ -113,7 +113,7 @@ async fn tags_of_the_request_stand_alone_and_those_of_the_cluster_are_copied_wit
 
 #[tokio::test]
 async fn snapshots_are_found_by_name_arn_type_and_filter() {
-    let world = World::with_snapshot().await;
+    let world = ApiFixture::with_snapshot().await;
     let arn = "arn:aws:rds:us-east-1:123456789012:cluster-snapshot:snap";
     let resource_id = world.cluster("one").await.record.resource_id;
     for (query, found) in [
@@ -151,7 +151,7 @@ async fn snapshots_are_found_by_name_arn_type_and_filter() {
 
 #[tokio::test]
 async fn a_copy_has_what_its_source_has_and_tags_of_its_own() {
-    let world = World::with_snapshot().await;
+    let world = ApiFixture::with_snapshot().await;
     let arn = "arn:aws:rds:us-east-1:123456789012:cluster-snapshot:snap";
     world
         .ok(&format!(
@@ -176,7 +176,7 @@ async fn a_copy_has_what_its_source_has_and_tags_of_its_own() {
 
 #[tokio::test]
 async fn who_may_restore_a_snapshot_is_recorded() {
-    let world = World::with_snapshot().await;
+    let world = ApiFixture::with_snapshot().await;
     let modify = "Action=ModifyDBClusterSnapshotAttribute&DBClusterSnapshotIdentifier=snap\
          &AttributeName=";
     let add = "restore&ValuesToAdd.AttributeValue.1=111122223333&ValuesToAdd.AttributeValue.2=all";
@@ -195,7 +195,7 @@ async fn who_may_restore_a_snapshot_is_recorded() {
 
 #[tokio::test]
 async fn a_restored_cluster_waits_for_its_volume_with_the_snapshots_master_user() {
-    let world = World::with_snapshot().await;
+    let world = ApiFixture::with_snapshot().await;
     let answer = world
         .ok(&format!(
             "{RESTORE}snap&DBClusterIdentifier=Two&Port=7000&DeletionProtection=true"
@@ -227,7 +227,7 @@ async fn a_restored_cluster_waits_for_its_volume_with_the_snapshots_master_user(
 
 #[tokio::test]
 async fn restores_that_break_a_rule_are_refused_with_awss_code() {
-    let world = World::with_snapshot().await;
+    let world = ApiFixture::with_snapshot().await;
     for (query, code) in [
         (
             "none&DBClusterIdentifier=two",
@@ -254,7 +254,7 @@ async fn restores_that_break_a_rule_are_refused_with_awss_code() {
 
 #[tokio::test]
 async fn the_latest_point_is_a_copy_of_the_volume() {
-    let world = World::with_snapshot().await;
+    let world = ApiFixture::with_snapshot().await;
     let source = world.cluster("one").await.record;
     world.with_volume("one").await;
     world
@@ -310,7 +310,7 @@ async fn the_latest_point_is_a_copy_of_the_volume() {
 
 #[tokio::test]
 async fn a_final_snapshot_is_written_with_the_deletion() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &[]).await;
     let delete = "Action=DeleteDBCluster&DBClusterIdentifier=one&FinalDBSnapshotIdentifier=";
     let keep = "last&DeleteAutomatedBackups=false";
@@ -318,18 +318,24 @@ async fn a_final_snapshot_is_written_with_the_deletion() {
     assert_eq!(code, "InvalidParameterCombination");
     let (_, code, _) = world.refused(&format!("{delete}1x")).await;
     assert_eq!(code, "InvalidParameterValue");
-    assert_eq!(world.cluster("one").await.record.desired, Desired::Running);
+    assert_eq!(
+        world.cluster("one").await.record.desired,
+        DesiredState::Running
+    );
     world.ok(&format!("{delete}last")).await;
-    assert_eq!(world.cluster("one").await.record.desired, Desired::Deleted);
+    assert_eq!(
+        world.cluster("one").await.record.desired,
+        DesiredState::Deleted
+    );
     let last = world.snapshot("last").await.record;
     assert!(last.is_final && last.status == SnapshotStatus::Creating);
     assert!(last.created_at <= UnixMillis::now());
-    let clusters: Vec<Stored<Cluster>> = world.catalog.list().await.unwrap();
+    let clusters: Vec<StoredRecord<Cluster>> = world.catalog.list().await.unwrap();
     assert_eq!(clusters.len(), 1, "it goes when the snapshot is taken");
 }
 
 /// Writes the records of a cluster whose backups reach from an hour ago to now.
-async fn with_backups(world: &World) -> UnixMillis {
+async fn with_backups(world: &ApiFixture) -> UnixMillis {
     let cluster = world.cluster("one").await.record;
     let now = UnixMillis::now();
     let run = LogRun {
@@ -373,7 +379,7 @@ async fn with_backups(world: &World) -> UnixMillis {
 
 #[tokio::test]
 async fn a_point_in_time_within_the_backups_is_restored_and_others_are_refused() {
-    let world = World::with_snapshot().await;
+    let world = ApiFixture::with_snapshot().await;
     let latest = with_backups(&world).await;
     let earliest = UnixMillis(latest.0 - 3_600_000);
     let view = world.ok("Action=DescribeDBClusters").await;
@@ -421,7 +427,7 @@ async fn a_point_in_time_within_the_backups_is_restored_and_others_are_refused()
 
 #[tokio::test]
 async fn automated_snapshots_are_found_by_their_type_and_are_not_for_users_to_delete() {
-    let world = World::with_snapshot().await;
+    let world = ApiFixture::with_snapshot().await;
     with_backups(&world).await;
     let automated = "rds:one-2026-01-01-04-00";
     assert_eq!(world.described("&SnapshotType=automated").await, automated);

@@ -2,14 +2,14 @@
 
 use quorate_rds::clusters::model::{ClusterStatus, ReplicationSource};
 
-use crate::tests::world::World;
+use crate::tests::fixture::ApiFixture;
 
 const MODIFY: &str = "Action=ModifyDBCluster&DBClusterIdentifier=one&EngineVersion=16.9";
 const ALLOW: &str = "&AllowMajorVersionUpgrade=true";
 
 #[tokio::test]
 async fn an_upgrade_waits_with_its_groups_and_is_taken_back() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a"]).await;
     let (_, code, message) = world.refused(MODIFY).await;
     assert_eq!(code, "InvalidParameterCombination");
@@ -35,7 +35,7 @@ async fn an_upgrade_waits_with_its_groups_and_is_taken_back() {
 
 #[tokio::test]
 async fn groups_of_ones_own_are_followed_by_others_that_are_named() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a"]).await;
     let create = "Action=CreateDBParameterGroup&DBParameterGroupName=own&DBParameterGroupFamily=aurora-postgresql16";
     world.ok(&format!("{create}&Description=d")).await;
@@ -64,7 +64,7 @@ async fn groups_of_ones_own_are_followed_by_others_that_are_named() {
 
 #[tokio::test]
 async fn clusters_that_follow_or_have_no_engine_keep_their_version() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a"]).await;
     let upgrade = format!("{MODIFY}{ALLOW}");
     let source = ReplicationSource {
@@ -100,7 +100,7 @@ async fn clusters_that_follow_or_have_no_engine_keep_their_version() {
 
 #[tokio::test]
 async fn a_later_minor_version_that_hosts_have_waits_or_is_applied_at_once() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     world.cluster_with("one", &["a"]).await;
     world
         .change_cluster("one", |c| c.settings.engine_version = "15.17".into())

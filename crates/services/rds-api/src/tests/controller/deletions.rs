@@ -1,20 +1,24 @@
 //! Deletions with a final snapshot, from the API call through the controller's step.
 
 use quorate_rds::controller::plan_instance;
-use quorate_rds::model::{Desired, Snapshot, SnapshotStatus, Status};
+use quorate_rds::model::{DesiredState, InstanceStatus, Snapshot, SnapshotStatus};
 
 use super::poll;
-use crate::tests::world::World as Region;
+use crate::tests::fixture::ApiFixture as Region;
 
 #[tokio::test]
 async fn an_instance_goes_with_its_last_snapshot_and_stays_without_it() {
     for (taken, desired, view) in [
         (
             SnapshotStatus::Available,
-            Desired::Deleted,
-            Status::Deleting,
+            DesiredState::Deleted,
+            InstanceStatus::Deleting,
         ),
-        (SnapshotStatus::Failed, Desired::Running, Status::Available),
+        (
+            SnapshotStatus::Failed,
+            DesiredState::Running,
+            InstanceStatus::Available,
+        ),
     ] {
         let region = Region::new().await;
         region.available("one", "").await;

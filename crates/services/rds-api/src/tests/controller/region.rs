@@ -3,45 +3,45 @@
 use std::collections::BTreeMap;
 
 use quorate_base::NodeId;
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 use quorate_rds::controller::{plan_instance, plan_orphans};
 use quorate_rds::model::{Instance, Snapshot, SnapshotStatus};
 
-use super::agent::{Agent, Obstacles, Surroundings};
+use super::model_agent::{ModelAgent, ModelAgentInputs, PermanentFaults};
 use super::poll_alive;
-use crate::tests::world::World as Api;
+use crate::tests::fixture::ApiFixture as Api;
 
 /// No change needs as many rounds.
 const ROUNDS_MAX: usize = 200;
 
-pub(super) struct Region {
+pub(super) struct TestRegion {
     api: Api,
     /// By resource id and node.
-    agents: BTreeMap<(String, NodeId), Agent>,
+    agents: BTreeMap<(String, NodeId), ModelAgent>,
     /// How far the controller's clock is ahead.
     skipped_ms: u64,
-    pub(super) obstacles: Obstacles,
+    pub(super) obstacles: PermanentFaults,
     /// A line for all that has happened.
     pub(super) story: Vec<String>,
 }
 
-impl Region {
-    pub(super) async fn new() -> Region {
-        Region {
+impl TestRegion {
+    pub(super) async fn new() -> TestRegion {
+        TestRegion {
             api: Api::new().await,
             agents: BTreeMap::new(),
             skipped_ms: 0,
-            obstacles: Obstacles::default(),
+            obstacles: PermanentFaults::default(),
             story: Vec::new(),
         }
     }
 
-    pub(super) fn instances(&self) -> Vec<Stored<Instance>> {
+    pub(super) fn instances(&self) -> Vec<StoredRecord<Instance>> {
         self.api.catalog.view().list().unwrap()
     }
 
-    pub(super) fn open_snapshots(&self) -> Vec<Stored<Snapshot>> {
-        let mut all: Vec<Stored<Snapshot>> = self.api.catalog.view().list().unwrap();
+    pub(super) fn open_snapshots(&self) -> Vec<StoredRecord<Snapshot>> {
+        let mut all: Vec<StoredRecord<Snapshot>> = self.api.catalog.view().list().unwrap();
         all.retain(|it| it.record.status == SnapshotStatus::Creating);
         all
     }
@@ -109,7 +109,7 @@ impl Region {
 
     async fn pass(&mut self, id: &str, node: &NodeId) {
         let view = self.api.catalog.view();
-        let stored: Stored<Instance> = view.read(id).unwrap().unwrap();
+        let stored: StoredRecord<Instance> = view.read(id).unwrap().unwrap();
         let mut record = stored.record.clone();
         let source = record.source.as_ref();
         let source = source.and_then(|id| view.read::<Instance>(id).unwrap());
@@ -120,7 +120,7 @@ impl Region {
         };
         let mut snapshots = self.open_snapshots().into_iter();
         let snapshot = snapshots.find(|it| it.record.instance_resource_id == record.resource_id);
-        let around = Surroundings {
+        let around = ModelAgentInputs {
             node,
             source: source.as_ref().map(|source| &source.record),
             does_standby_stream: record.topology.standby().is_some_and(streams),

@@ -1,10 +1,12 @@
 //! Major version upgrades, from the API call through the controller's steps.
 
 use quorate_rds::controller::plan_modification;
-use quorate_rds::model::{Instance, MajorUpgrade, Snapshot, SnapshotStatus, Status, UpgradeStage};
+use quorate_rds::model::{
+    Instance, InstanceStatus, MajorUpgrade, Snapshot, SnapshotStatus, UpgradeStage,
+};
 
 use super::poll;
-use crate::tests::world::World as Region;
+use crate::tests::fixture::ApiFixture as Region;
 
 async fn next(region: &Region) -> Instance {
     let world = poll(region);
@@ -21,7 +23,10 @@ async fn the_earlier_version_stays_until_its_data_is_saved_and_brought_over() {
     let query = format!("{modify}&AllowMajorVersionUpgrade=true&ApplyImmediately=true");
     region.ok(&query).await;
     let begun = next(&region).await;
-    assert_eq!((begun.status, begun.order), (Status::Upgrading, None));
+    assert_eq!(
+        (begun.status, begun.order),
+        (InstanceStatus::Upgrading, None)
+    );
     assert_eq!(begun.settings.engine_version, "15.18");
     assert_eq!(begun.settings.parameter_group, "default.postgres15");
     let upgrade = begun.upgrade.unwrap();
@@ -84,7 +89,7 @@ async fn replicas_are_upgraded_with_their_source_or_keep_their_version_with_it()
     let two = region.instance("two").await;
     assert_eq!(
         (two.status, two.upgrade.as_ref()),
-        (Status::Upgrading, Some(&upgrade))
+        (InstanceStatus::Upgrading, Some(&upgrade))
     );
     assert!(plan_two().is_none(), "its agent waits for the source");
     let promote = "Action=PromoteReadReplica&DBInstanceIdentifier=two";
@@ -99,7 +104,7 @@ async fn replicas_are_upgraded_with_their_source_or_keep_their_version_with_it()
         .await
         .unwrap();
     let two = region.instance("two").await;
-    assert_eq!((two.status, two.upgrade), (Status::Available, None));
+    assert_eq!((two.status, two.upgrade), (InstanceStatus::Available, None));
     assert!(plan_two().is_none());
 }
 
@@ -129,10 +134,10 @@ async fn an_instance_that_failed_meanwhile_keeps_its_version() {
     region.ok(&query).await;
     assert!(next(&region).await.upgrade.is_some());
     region
-        .change("one", |one| one.status = Status::Failed)
+        .change("one", |one| one.status = InstanceStatus::Failed)
         .await;
     let kept = next(&region).await;
-    assert_eq!((kept.status, kept.upgrade), (Status::Failed, None));
+    assert_eq!((kept.status, kept.upgrade), (InstanceStatus::Failed, None));
     region.ok(&query).await;
     assert!(next(&region).await.pending.is_empty());
     let events = region.ok("Action=DescribeEvents").await;

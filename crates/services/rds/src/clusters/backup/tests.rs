@@ -3,8 +3,8 @@
 use super::*;
 use crate::clusters::fixture::{NOW, node};
 
-fn attempt(letter: char, failure: Option<&str>) -> Attempt {
-    Attempt {
+fn attempt(letter: char, failure: Option<&str>) -> VolumeCopyAttempt {
+    VolumeCopyAttempt {
         number: 1,
         node: node(letter),
         since: NOW,
@@ -16,7 +16,12 @@ fn attempt(letter: char, failure: Option<&str>) -> Attempt {
     }
 }
 
-fn archiver(last: Option<&Attempt>, wanted: bool, alive: &str, later_ms: u64) -> ArchiverDecision {
+fn archiver(
+    last: Option<&VolumeCopyAttempt>,
+    wanted: bool,
+    alive: &str,
+    later_ms: u64,
+) -> ArchiverDecision {
     let nodes = [node('c'), node('a'), node('b')];
     let alive = alive.chars().map(node).collect();
     decide_archiver(last, wanted, &nodes, &alive, UnixMillis(NOW.0 + later_ms))
@@ -54,7 +59,7 @@ fn an_attempt_that_failed_by_itself_is_followed_after_a_pause() {
         archiver(Some(&failed), true, "abc", ARCHIVER_PAUSE_MS),
         begins(2, 'a')
     );
-    let ninth = Attempt {
+    let ninth = VolumeCopyAttempt {
         number: 9,
         ..failed
     };

@@ -8,30 +8,30 @@ use quorate_base::UnixMillis;
 use quorate_control::Record;
 use quorate_volume::protocol::Lsn;
 
-use crate::clusters::model::{Attempt, ClusterRestore, ClusterTrials};
+use crate::clusters::model::{ClusterRestore, ClusterTrialHistory, VolumeCopyAttempt};
 
 /// A cluster's continuous backup. Id in the catalog: the cluster's resource id. It outlives the cluster until its objects
 /// are gone.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterBackup {
     /// The current or last attempt of an agent to archive the volume's log.
-    pub archiver: Option<Attempt>,
+    pub archiver: Option<VolumeCopyAttempt>,
     /// The gapless stretches of archived log, oldest first. There is a gap between any two.
     pub chains: Vec<LogChain>,
     /// Archive folders that are no longer needed, and await deletion.
     pub going: BTreeSet<String>,
     /// The state of the trial restores, which periodically verify that this backup can be restored.
-    #[serde(default, skip_serializing_if = "ClusterTrials::is_none")]
-    pub trials: ClusterTrials,
+    #[serde(default, skip_serializing_if = "ClusterTrialHistory::is_none")]
+    pub trials: ClusterTrialHistory,
     /// If the cluster's volume was lost and recovered from the archive: the lost volume's backup. It is kept until the new volume
     /// has a backup of its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub former: Option<FormerBackup>,
+    pub former: Option<LostVolumeBackup>,
 }
 
 /// The backup of a lost volume. It stands apart from the current log chains, because the new volume counts its LSNs anew.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FormerBackup {
+pub struct LostVolumeBackup {
     /// The point in time to which the cluster was restored after its volume was lost.
     pub at: UnixMillis,
     /// The plan of the restore to the point in time that the cluster was recovered to.
@@ -44,7 +44,7 @@ pub struct FormerBackup {
 pub type LogChain = quorate_backup::LogChain<Lsn>;
 
 /// Files of a volume's log that one archiver wrote.
-pub type LogRun = quorate_backup::LogRun<Lsn>;
+pub type LogRun = quorate_backup::LogFileSeries<Lsn>;
 
 impl ClusterBackup {
     /// The archive folder of a cluster's automated backups.

@@ -16,14 +16,14 @@ use quorate_base::{Epoch, UnixMillis};
 use quorate_control::{EndpointAddress, Record};
 use quorate_volume::protocol::GroupIndex;
 
-use super::Demotion;
-use super::Membership;
+use super::GlobalMembership;
+use super::WriterDemotion;
 use crate::clusters::model::{
     ClusterMember, ClusterRestore, ClusterSettings, ClusterStatus, ClusterUpgrades, CustomEndpoint,
     PendingClusterChanges,
 };
-use crate::model::Access;
-use crate::model::{Desired, KeyLock, PasswordVerifier, Status, Tag};
+use crate::model::ClientAccess;
+use crate::model::{DesiredState, InstanceStatus, KmsKeyLock, PasswordVerifier, Tag};
 
 /// A placeholder for the fingerprint of a restored cluster's master password, until its writer applies the password in the record.
 /// The restored password may differ, if the source was changing it at the time.
@@ -44,10 +44,10 @@ pub struct Cluster {
     /// The modifications of the cluster that the API has accepted, and the controller has yet to apply.
     pub pending: PendingClusterChanges,
     /// The operation that the user last requested, until it is carried out.
-    pub order: Option<ClusterOrder>,
+    pub order: Option<ClusterOperation>,
     /// Whether the cluster's engines should be running, stopped or deleted.
-    pub desired: Desired,
-    /// The cluster's `Status` in the API.
+    pub desired: DesiredState,
+    /// The cluster's `InstanceStatus` in the API.
     pub status: ClusterStatus,
     /// An explanation of the cluster's problem, if its status alone does not tell.
     pub status_detail: Option<String>,
@@ -101,13 +101,13 @@ pub struct Cluster {
     pub upgrades: ClusterUpgrades,
     /// Set while the cluster is stopped because its KMS key is not enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub key_lock: Option<KeyLock>,
+    pub key_lock: Option<KmsKeyLock>,
     /// How far clients are restricted during a blue/green deployment or a switchover.
-    #[serde(default, skip_serializing_if = "Access::is_open")]
-    pub access: Access,
+    #[serde(default, skip_serializing_if = "ClientAccess::is_open")]
+    pub access: ClientAccess,
     /// The cluster's membership in a global cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub global: Option<Membership>,
+    pub global: Option<GlobalMembership>,
     /// The cluster's original `resource_id`, if a global cluster has since rebuilt it on a new volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_resource_id: Option<String>,
@@ -130,7 +130,7 @@ pub struct ClusterEndpoints {
 
 /// A one-off operation that a user requested on an Aurora cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ClusterOrder {
+pub enum ClusterOperation {
     /// A failover that a user requested with `FailoverDBCluster`.
     Failover {
         /// The reader to promote, from `TargetDBInstanceIdentifier`. If none is named, the controller chooses the best reader.
@@ -164,7 +164,7 @@ impl Cluster {
     /// The cluster's status as the API reports it, which also reflects a disabled KMS key.
     #[must_use]
     pub fn reported_status(&self) -> &'static str {
-        KeyLock::status(self.key_lock, self.status.as_str())
+        KmsKeyLock::status(self.key_lock, self.status.as_str())
     }
 
     /// The cluster's record with the engine version that it is being restored into. Tools read that version, and pass it to
@@ -181,19 +181,20 @@ impl Cluster {
 
     /// Requests that all of the cluster's engines stop.
     pub fn stop(&mut self) {
-        (self.desired, self.status) = (Desired::Stopped, ClusterStatus::Stopping);
-        self.set_members(Status::Stopping);
+        (self.desired, self.status) = (DesiredState::Stopped, ClusterStatus::Stopping);
+        self.set_members(InstanceStatus::Stopping);
     }
 
     /// Requests that all of the cluster's engines start.
     pub fn start(&mut self) {
-        (self.desired, self.status) = (Desired::Running, ClusterStatus::Starting);
-        self.set_members(Status::Starting);
+        (self.desired, self.status) = (DesiredState::Running, ClusterStatus::Starting);
+        self.set_members(InstanceStatus::Starting);
     }
 
-    fn set_members(&mut self, status: Status) {
+    fn set_members(&mut self, status: InstanceStatus) {
         let members = self.members.values_mut();
-        for member in members.filter(|member| member.desired == super::MemberDesired::Running) {
+        for member in members.filter(|member| member.desired == super::MemberDesiredState::Running)
+        {
             member.status = status;
             member.order = None;
         }
@@ -207,7 +208,7 @@ impl Cluster {
         if self.is_writer(id) {
             self.writer = Some(new_id.to_owned());
         }
-        if let Some(ClusterOrder::Failover { to }) = &mut self.order
+        if let Some(ClusterOperation::Failover { to }) = &mut self.order
             && to.as_deref() == Some(id)
         {
             *to = Some(new_id.to_owned());
@@ -231,7 +232,7 @@ impl Cluster {
     }
 
     /// The writer's demotion state, while its global cluster lets it neither take writes nor replicate.
-    pub fn demotion(&self) -> Option<&Demotion> {
+    pub fn demotion(&self) -> Option<&WriterDemotion> {
         self.global.as_ref()?.demotion.as_ref()
     }
 

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use quorate_base::{Epoch, NodeId, UnixMillis, ZoneName};
 use quorate_control::{EndpointAddress, Record};
 
-use crate::clusters::model::Pause;
-use crate::model::{MemberState, ParametersApplied, Recorded, Status, Tag};
+use crate::clusters::model::AutoPauseState;
+use crate::model::{InstanceStatus, MemberState, ParameterApplyState, StoredOptions, Tag};
 
 /// One DB instance of a cluster. The cluster's record says whether it is the writer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,11 +36,11 @@ pub struct ClusterMember {
     /// Changes that were accepted and are not in force.
     pub pending: PendingMemberChanges,
     /// Whether the member should be deleted, or should run whenever its cluster runs.
-    pub desired: MemberDesired,
+    pub desired: MemberDesiredState,
     /// The user's last one-off request, such as a reboot, until the member's agent has carried it out.
-    pub order: Option<MemberOrder>,
+    pub order: Option<MemberOperation>,
     /// `DBInstanceStatus`.
-    pub status: Status,
+    pub status: InstanceStatus,
     /// The node on which the member runs; none until the controller has placed it.
     pub node: Option<NodeId>,
     /// The member's lifecycle state. The controller sets `Building` when the node stops responding or the epoch changes; the agent
@@ -60,13 +60,13 @@ pub struct ClusterMember {
     /// Tags.
     pub tags: Vec<Tag>,
     /// The status of applying the cluster's and the instance's parameter groups to this instance's engine.
-    pub parameters_applied: ParametersApplied,
+    pub parameters_applied: ParameterApplyState,
     /// The settings that are only stored, and have no effect.
     #[serde(default)]
-    pub recorded: Recorded,
+    pub recorded: StoredOptions,
     /// Set while a serverless member is paused or resumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub pause: Option<Pause>,
+    pub pause: Option<AutoPauseState>,
     /// The address of a reader's previous engine process, while that drains its sessions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub draining: Option<SocketAddr>,
@@ -93,7 +93,7 @@ impl PendingMemberChanges {
 
 /// Whether a cluster's member should exist or be deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MemberDesired {
+pub enum MemberDesiredState {
     /// The member's engine runs whenever its cluster is meant to run.
     Running,
     /// `DeleteDBInstance`: the member's engine stops, its node removes its state, and then it is removed from the cluster's record.
@@ -102,7 +102,7 @@ pub enum MemberDesired {
 
 /// A one-off operation, ordered by a user or by the controller for a class change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MemberOrder {
+pub enum MemberOperation {
     /// The engine restarts with the current parameters, over the same mount, at the same epoch.
     Reboot,
 }
@@ -114,16 +114,16 @@ impl ClusterMember {
             resource_id: crate::model::resource_id("db"),
             created_at: now,
             pending: PendingMemberChanges::default(),
-            desired: MemberDesired::Running,
+            desired: MemberDesiredState::Running,
             order: None,
-            status: Status::Creating,
+            status: InstanceStatus::Creating,
             node: None,
             state: MemberState::Placed,
             address: None,
             following: None,
             incarnation: 0,
             since: now,
-            parameters_applied: ParametersApplied::default(),
+            parameters_applied: ParameterApplyState::default(),
             pause: None,
             draining: None,
             ..self.clone()
@@ -136,19 +136,19 @@ impl ClusterMember {
         self.state == MemberState::Running
             && self.following == Some(epoch)
             && self.address.is_some()
-            && self.desired == MemberDesired::Running
+            && self.desired == MemberDesiredState::Running
     }
 }
 
 /// Which cluster a DB instance identifier belongs to. Id in the catalog: the DB instance identifier, in lower case.
 /// Written with the member; keeps the identifier from being given twice, since instances and members share one namespace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MemberName {
+pub struct MemberNameRecord {
     /// The resource id of the cluster that has the DB instance with this identifier.
     pub cluster: String,
 }
 
-impl Record for MemberName {
+impl Record for MemberNameRecord {
     const TABLE: &'static str = "rds/cluster-member";
     const VERSION: u32 = 1;
 }

@@ -4,10 +4,10 @@
 
 mod backup;
 mod cluster;
+mod cross_region_source;
 mod custom_endpoint;
-mod following;
+mod global_membership;
 mod member;
-mod membership;
 mod parameter_group;
 mod report;
 mod restore;
@@ -15,31 +15,35 @@ mod serverless;
 mod settings;
 mod snapshot;
 mod status;
-mod transfer;
-mod trial;
+mod trial_restore;
 mod upgrade;
 mod volume;
+mod volume_copy;
 
-pub use backup::{ClusterBackup, FormerBackup, LogChain, LogRun};
+pub use backup::{ClusterBackup, LogChain, LogRun, LostVolumeBackup};
 pub use cluster::{
-    CREDENTIALS_OF_SOURCE, Cluster, ClusterEndpoints, ClusterFailover, ClusterOrder,
+    CREDENTIALS_OF_SOURCE, Cluster, ClusterEndpoints, ClusterFailover, ClusterOperation,
     ReplicationSource,
 };
+pub use cross_region_source::CrossRegionClusterSource;
 pub use custom_endpoint::{CustomEndpoint, CustomEndpointKind, CustomEndpointMembers};
-pub use following::ClusterFollowing;
-pub use member::{ClusterMember, MemberDesired, MemberName, MemberOrder, PendingMemberChanges};
-pub use membership::{Demotion, Lineage, Membership, Rebuild};
+pub use global_membership::{GlobalMembership, SecondaryRebuild, WriteLineage, WriterDemotion};
+pub use member::{
+    ClusterMember, MemberDesiredState, MemberNameRecord, MemberOperation, PendingMemberChanges,
+};
 pub use parameter_group::ClusterParameterGroup;
 pub use report::{
-    AuroraEngineState, AuroraMemberReport, Progress, STORAGE_DETAIL, SegmentHealth, SegmentReport,
-    VolumeReport, WriterReport, few_segments,
+    AuroraEngineState, AuroraMemberReport, STORAGE_DETAIL, SegmentCopyProgress, SegmentHealth,
+    SegmentReport, VolumeReport, VolumeWriterReport, few_segments,
 };
 pub use restore::{ClusterRestore, RestoreSource};
-pub use serverless::{Capacity, Pause, SERVERLESS_CLASS, Scaling};
+pub use serverless::{AutoPauseState, SERVERLESS_CLASS, ServerlessCapacity, ServerlessScaling};
 pub use settings::{ClusterSettings, PendingClusterChanges};
 pub use snapshot::{ClusterSnapshot, SnapshotImage};
 pub use status::ClusterStatus;
-pub use transfer::{Attempt, RunOf};
-pub use trial::{ClusterTrial, ClusterTrials, TrialPass};
+pub use trial_restore::{ClusterTrialHistory, ClusterTrialRestore, PassedClusterTrial};
 pub use upgrade::{ClusterUpgrade, ClusterUpgrades};
-pub use volume::{Group, OriginGroup, SegmentPlace, Volume, VolumeOrigin};
+pub use volume::{
+    CloneSourceGroup, ProtectionGroup, SegmentPlacement, VolumeCloneSource, VolumeRecord,
+};
+pub use volume_copy::{AttemptOwner, VolumeCopyAttempt};

@@ -57,7 +57,7 @@ pub struct VolumeReport {
     /// The segments that lie on the node.
     pub segments: Vec<SegmentReport>,
     /// The volume's status according to its writer. Only the writer's node reports it.
-    pub writer: Option<WriterReport>,
+    pub writer: Option<VolumeWriterReport>,
 }
 
 /// The status of one segment, which is one copy of a protection group.
@@ -81,7 +81,7 @@ pub struct SegmentReport {
     /// The segment's health.
     pub health: SegmentHealth,
     /// The progress of copying this segment from its peers, while that runs.
-    pub repair: Option<Progress>,
+    pub repair: Option<SegmentCopyProgress>,
 }
 
 /// A segment's health.
@@ -100,7 +100,7 @@ pub enum SegmentHealth {
 
 /// The progress of copying a segment's pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Progress {
+pub struct SegmentCopyProgress {
     /// The number of pages that the segment has copied so far.
     pub done: u64,
     /// The total number of pages that the segment must copy.
@@ -109,7 +109,7 @@ pub struct Progress {
 
 /// The writer's report on the volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WriterReport {
+pub struct VolumeWriterReport {
     /// The volume epoch at which the writer writes.
     pub epoch: VolumeEpoch,
     /// The volume complete LSN (VCL): every log record at or below it has reached a write quorum.
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn a_writers_report_without_its_figures_is_read() {
-        let report: WriterReport =
+        let report: VolumeWriterReport =
             serde_json::from_str(r#"{"epoch":3,"vcl":11,"vdl":10}"#).unwrap();
         assert_eq!((report.vdl, report.vcl), (Lsn(10), Lsn(11)));
         assert_eq!(

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use quorate_base::UnixMillis;
 
-use crate::clusters::model::{Attempt, LogRun, SnapshotImage};
+use crate::clusters::model::{LogRun, SnapshotImage, VolumeCopyAttempt};
 
 /// A restore that fills a cluster's volume before its first writer opens it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,7 +20,7 @@ pub struct ClusterRestore {
     /// When the restore was requested.
     pub asked_at: UnixMillis,
     /// The current or last attempt to copy the data into the volume.
-    pub attempt: Option<Attempt>,
+    pub attempt: Option<VolumeCopyAttempt>,
 }
 
 /// The source from which an Aurora cluster's volume is restored.

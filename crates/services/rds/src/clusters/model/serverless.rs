@@ -13,11 +13,11 @@ pub const SERVERLESS_CLASS: &str = "db.serverless";
 
 /// Halves of an Aurora capacity unit. Each is 1 GiB of memory and a quarter of a processor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Capacity(pub u16);
+pub struct ServerlessCapacity(pub u16);
 
-impl Capacity {
+impl ServerlessCapacity {
     /// The smallest serverless capacity at which an engine runs: half an Aurora capacity unit.
-    pub const STEP: Capacity = Capacity(1);
+    pub const STEP: ServerlessCapacity = ServerlessCapacity(1);
 
     /// The capacity in Aurora capacity units.
     #[must_use]
@@ -56,26 +56,26 @@ impl Capacity {
 
 /// `ServerlessV2ScalingConfiguration`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Scaling {
+pub struct ServerlessScaling {
     /// The minimum capacity. With 0, idle members pause.
-    pub min: Capacity,
+    pub min: ServerlessCapacity,
     /// The maximum capacity, which is at least `min`.
-    pub max: Capacity,
+    pub max: ServerlessCapacity,
     /// `SecondsUntilAutoPause`.
     pub pause_after_s: u32,
 }
 
-impl Scaling {
+impl ServerlessScaling {
     /// Whether idle members pause.
     #[must_use]
     pub fn pauses(self) -> bool {
-        self.min < Capacity::STEP
+        self.min < ServerlessCapacity::STEP
     }
 }
 
 /// The auto-pause state of a serverless member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Pause {
+pub enum AutoPauseState {
     /// The serverless instance is paused, or about to be, and gets no new connections. Its engine has stopped once the instance's
     /// `state` is `Stopped`.
     Paused,
@@ -87,7 +87,7 @@ impl ClusterMember {
     /// Whether this serverless instance is paused or is being paused. Its engine may still run.
     #[must_use]
     pub fn is_paused(&self) -> bool {
-        self.pause == Some(Pause::Paused)
+        self.pause == Some(AutoPauseState::Paused)
     }
 
     /// Whether this serverless member is paused and its engine has stopped.
@@ -100,7 +100,7 @@ impl ClusterMember {
 impl Cluster {
     /// A member's capacity range, if it is serverless.
     #[must_use]
-    pub fn scaling_of(&self, member: &ClusterMember) -> Option<Scaling> {
+    pub fn scaling_of(&self, member: &ClusterMember) -> Option<ServerlessScaling> {
         self.settings
             .scaling
             .filter(|_| member.class == SERVERLESS_CLASS)

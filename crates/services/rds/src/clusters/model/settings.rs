@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use quorate_base::ZoneName;
 use quorate_control::EndpointAddress;
 
-use crate::clusters::model::{ClusterUpgrade, Scaling};
-use crate::model::{PasswordVerifier, Recorded};
+use crate::clusters::model::{ClusterUpgrade, ServerlessScaling};
+use crate::model::{PasswordVerifier, StoredOptions};
 
 /// A cluster's settings in effect. Pending changes are in `PendingClusterChanges`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,10 +68,10 @@ pub struct ClusterSettings {
     pub has_aurora_tls_default: bool,
     /// The capacity range of its serverless members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub scaling: Option<Scaling>,
+    pub scaling: Option<ServerlessScaling>,
     /// The cluster's settings that are stored and reported, but have no effect.
     #[serde(default)]
-    pub recorded: Recorded,
+    pub recorded: StoredOptions,
 }
 
 impl ClusterSettings {

@@ -15,7 +15,7 @@ use quorate_base::UnixMillis;
 use quorate_control::Record;
 use quorate_volume::protocol::Lsn;
 
-use crate::clusters::model::{Attempt, Cluster, ClusterBackup, ClusterSettings};
+use crate::clusters::model::{Cluster, ClusterBackup, ClusterSettings, VolumeCopyAttempt};
 use crate::model::snapshot_status::{kind, word};
 use crate::model::{SnapshotStatus, Tag};
 
@@ -46,7 +46,7 @@ pub struct ClusterSnapshot {
     /// `Status`.
     pub status: SnapshotStatus,
     /// The current or last attempt to take the snapshot, until it is complete.
-    pub attempt: Option<Attempt>,
+    pub attempt: Option<VolumeCopyAttempt>,
     /// The location and layout of the snapshot's data in the archive.
     pub image: Option<SnapshotImage>,
     /// The ARN of the snapshot that it is a copy of.

@@ -11,9 +11,9 @@ use openraft::{EntryPayload, ErrorVerb, LogState, OptionalSend, RaftLogId, RaftL
 use super::{GroupLog, failed};
 use crate::host::clock::BootTime;
 use crate::host::config::{APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, BUSY_WITHIN, VOTE_TIMEOUT_MS};
-use crate::host::log::codec::{Kind, encode};
-use crate::host::log::writer::Write;
-use crate::host::types::{Entry, LogId, SnapshotMeta, StorageError, Types, Vote};
+use crate::host::log::codec::{MetadataRowKind, encode};
+use crate::host::log::writer::QueuedLogWrite;
+use crate::host::types::{HostedLogEntry, LogId, SnapshotMeta, StorageError, Types, Vote};
 
 const VOTE_SETTLES_MAX: Duration = Duration::from_millis(VOTE_TIMEOUT_MS);
 
@@ -25,7 +25,7 @@ impl RaftLogReader<Types> for GroupLog {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<Entry>, StorageError> {
+    ) -> Result<Vec<HostedLogEntry>, StorageError> {
         let start = match range.start_bound() {
             Bound::Included(index) => *index,
             Bound::Excluded(index) => index + 1,
@@ -51,7 +51,7 @@ impl RaftLogReader<Types> for GroupLog {
         &mut self,
         start: u64,
         end: u64,
-    ) -> Result<Vec<Entry>, StorageError> {
+    ) -> Result<Vec<HostedLogEntry>, StorageError> {
         let end = end.min(start + APPEND_ENTRIES_MAX);
         self.read(start, end, APPEND_BYTES_MAX).await
     }
@@ -85,7 +85,10 @@ impl RaftLogStorage<Types> for GroupLog {
         let began = BootTime::now();
         self.state().vote_settles_at = began + VOTE_SETTLES_MAX;
         self.shared
-            .write(self.group, Write::Meta(Kind::Vote, encode(vote)))
+            .write(
+                self.group,
+                QueuedLogWrite::Meta(MetadataRowKind::Vote, encode(vote)),
+            )
             .map_err(|e| unwritable(&e))?;
         self.shared
             .barrier(self.group)
@@ -123,16 +126,16 @@ impl RaftLogStorage<Types> for GroupLog {
         callback: LogFlushed<Types>,
     ) -> Result<(), StorageError>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
+        I: IntoIterator<Item = HostedLogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let entries: Vec<Entry> = entries.into_iter().collect();
+        let entries: Vec<HostedLogEntry> = entries.into_iter().collect();
         for entry in &entries {
             if let EntryPayload::Normal(payload) = &entry.payload {
                 payload.note_logged();
             }
         }
-        let is_command = |entry: &Entry| matches!(entry.payload, EntryPayload::Normal(_));
+        let is_command = |entry: &HostedLogEntry| matches!(entry.payload, EntryPayload::Normal(_));
         let overlaps = self.leads() && entries.iter().all(is_command);
         let callback = if overlaps {
             callback.log_io_completed(Ok(()));
@@ -178,7 +181,7 @@ impl RaftLogStorage<Types> for GroupLog {
             state.last = last_kept.map(|e| e.log_id).or(state.purged);
         }
         self.shared
-            .write(self.group, Write::Remove(since.index, last))
+            .write(self.group, QueuedLogWrite::Remove(since.index, last))
             .map_err(|e| unwritable(&e))
     }
 
@@ -203,8 +206,11 @@ impl RaftLogStorage<Types> for GroupLog {
             (from, to)
         };
         let log = &self.shared;
-        log.write(self.group, Write::Meta(Kind::Purged, encode(&upto)))
-            .and_then(|()| log.write(self.group, Write::Remove(from, to)))
-            .map_err(|e| unwritable(&e))
+        log.write(
+            self.group,
+            QueuedLogWrite::Meta(MetadataRowKind::Purged, encode(&upto)),
+        )
+        .and_then(|()| log.write(self.group, QueuedLogWrite::Remove(from, to)))
+        .map_err(|e| unwritable(&e))
     }
 }

@@ -9,19 +9,19 @@ use openraft::{LogState, OptionalSend, RaftLogReader};
 use quorate_cipher::Cipher;
 
 use super::*;
-use crate::host::applied::{Applied, FlushPace, Mark};
-use crate::host::faults::Faults;
-use crate::host::kept_snapshot::KeptSnapshots;
-use crate::host::machine::{Command, DurableMachine};
-use crate::host::poison::Poison;
+use crate::host::faults::InjectedFaults;
+use crate::host::machine_adapter::{AppliedPosition, DurableMachineAdapter, FlushTrigger};
+use crate::host::pending_snapshots::PendingSnapshotStore;
+use crate::host::poison::PoisonFlag;
+use crate::host::state_machine::{DurableStateMachine, LoggedCommand};
 use crate::host::types::{LeaderId, StoredMembership, Types};
 use openraft::testing::{StoreBuilder, Suite};
 
 /// A test state machine that stores only its applied position.
 #[derive(Default)]
-struct Marked(Mutex<Option<Vec<u8>>>);
+struct PositionOnlyMachine(Mutex<Option<Vec<u8>>>);
 
-impl DurableMachine for Marked {
+impl DurableStateMachine for PositionOnlyMachine {
     fn mark(&self) -> io::Result<Option<Vec<u8>>> {
         Ok(self.0.lock().unwrap().clone())
     }
@@ -30,7 +30,7 @@ impl DurableMachine for Marked {
         true
     }
 
-    fn apply(&self, commands: &[Command<'_>], mark: &[u8]) -> io::Result<Vec<Vec<u8>>> {
+    fn apply(&self, commands: &[LoggedCommand<'_>], mark: &[u8]) -> io::Result<Vec<Vec<u8>>> {
         *self.0.lock().unwrap() = Some(mark.to_vec());
         Ok(vec![Vec::new(); commands.len()])
     }
@@ -49,15 +49,15 @@ impl DurableMachine for Marked {
     }
 }
 
-struct Disk {
+struct TestLogFolder {
     folder: tempfile::TempDir,
-    faults: Arc<Faults>,
-    poison: Arc<Poison>,
+    faults: Arc<InjectedFaults>,
+    poison: Arc<PoisonFlag>,
 }
 
-impl Disk {
-    fn new() -> Disk {
-        Disk {
+impl TestLogFolder {
+    fn new() -> TestLogFolder {
+        TestLogFolder {
             folder: tempfile::tempdir().unwrap(),
             faults: Arc::default(),
             poison: Arc::default(),
@@ -80,18 +80,18 @@ fn group(number: u64, shared: &Arc<SharedLog>) -> GroupLog {
 }
 
 /// A log wrapper for openraft's test suite, which purges logs without flushing the state machine first.
-struct Flushing(GroupLog);
+struct AutoFlushLog(GroupLog);
 
-impl RaftLogReader<Types> for Flushing {
+impl RaftLogReader<Types> for AutoFlushLog {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<Entry>, StorageError> {
+    ) -> Result<Vec<HostedLogEntry>, StorageError> {
         self.0.try_get_log_entries(range).await
     }
 }
 
-impl RaftLogStorage<Types> for Flushing {
+impl RaftLogStorage<Types> for AutoFlushLog {
     type LogReader = GroupLog;
 
     async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError> {
@@ -112,7 +112,7 @@ impl RaftLogStorage<Types> for Flushing {
 
     async fn append<I>(&mut self, entries: I, done: LogFlushed<Types>) -> Result<(), StorageError>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
+        I: IntoIterator<Item = HostedLogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         self.0.append(entries, done).await
@@ -129,36 +129,39 @@ impl RaftLogStorage<Types> for Flushing {
 }
 
 fn flushed_at(last: LogId) -> SnapshotMeta {
-    Mark {
+    AppliedPosition {
         last: Some(last),
         membership: StoredMembership::default(),
     }
     .meta()
 }
 
-struct Builder;
+struct TestStoreBuilder;
 
-impl StoreBuilder<Types, Flushing, Applied, Disk> for Builder {
-    async fn build(&self) -> Result<(Disk, Flushing, Applied), StorageError> {
-        let disk = Disk::new();
+impl StoreBuilder<Types, AutoFlushLog, DurableMachineAdapter, TestLogFolder> for TestStoreBuilder {
+    async fn build(
+        &self,
+    ) -> Result<(TestLogFolder, AutoFlushLog, DurableMachineAdapter), StorageError> {
+        let disk = TestLogFolder::new();
         let log = group(3, &disk.open());
         let kept = disk.folder.path().join("kept");
-        let applied = Applied {
+        let applied = DurableMachineAdapter {
             group: GroupId(3),
-            kept: KeptSnapshots::open(&kept, &Cipher::ephemeral()).unwrap(),
-            machine: Arc::new(Marked::default()),
+            kept: PendingSnapshotStore::open(&kept, &Cipher::ephemeral()).unwrap(),
+            machine: Arc::new(PositionOnlyMachine::default()),
             log: log.clone(),
-            mark: Mark::default(),
+            mark: AppliedPosition::default(),
             notifier: Arc::new(watch::Sender::new(None)),
             poison: disk.poison.clone(),
-            pace: Arc::new(FlushPace::new(u64::MAX, u64::MAX, Arc::default())),
+            pace: Arc::new(FlushTrigger::new(u64::MAX, u64::MAX, Arc::default())),
             follower_delay: std::time::Duration::ZERO,
         };
-        Ok((disk, Flushing(log), applied))
+        Ok((disk, AutoFlushLog(log), applied))
     }
 }
 
-type S = Suite<Types, Flushing, Applied, Builder, Disk>;
+type StorageSuite =
+    Suite<Types, AutoFlushLog, DurableMachineAdapter, TestStoreBuilder, TestLogFolder>;
 
 macro_rules! suite {
     ($($case:ident),* $(,)?) => {
@@ -167,8 +170,8 @@ macro_rules! suite {
                 #[tokio::test]
                 async fn $case() {
                     use openraft::testing::StoreBuilder;
-                    let (_disk, log, applied) = super::Builder.build().await.unwrap();
-                    super::S::$case(log, applied).await.unwrap();
+                    let (_disk, log, applied) = super::TestStoreBuilder.build().await.unwrap();
+                    super::StorageSuite::$case(log, applied).await.unwrap();
                 }
             )*
         }
@@ -216,7 +219,7 @@ fn vote(term: u64, voter: u64) -> Vote {
 
 #[tokio::test]
 async fn a_vote_is_saved_only_once_a_promise_has_run_out() {
-    let disk = Disk::new();
+    let disk = TestLogFolder::new();
     let mut log = group(1, &disk.open());
     log.save_vote(&vote(1, 2)).await.unwrap();
     let promised = BootTime::now();
@@ -228,7 +231,7 @@ async fn a_vote_is_saved_only_once_a_promise_has_run_out() {
 
 #[tokio::test]
 async fn after_a_start_a_replica_keeps_its_vote_to_itself_and_does_not_lead() {
-    let disk = Disk::new();
+    let disk = TestLogFolder::new();
     let shared = disk.open();
     let mut log = group(1, &shared);
     log.save_vote(&Vote::new_committed(4, 7)).await.unwrap();
@@ -256,8 +259,10 @@ async fn after_a_start_a_replica_keeps_its_vote_to_itself_and_does_not_lead() {
 
 #[tokio::test]
 async fn the_log_is_not_cut_before_the_machine_is_flushed() {
-    let (_disk, mut log, _) = Builder.build().await.unwrap();
-    S::feed_10_logs_vote_self(&mut log).await.unwrap();
+    let (_disk, mut log, _) = TestStoreBuilder.build().await.unwrap();
+    StorageSuite::feed_10_logs_vote_self(&mut log)
+        .await
+        .unwrap();
     let id = LogId::new(LeaderId::new(1, 0), 5);
     let mut cutting = log.0.clone();
     let mut purge = Box::pin(cutting.purge(id));
@@ -270,7 +275,7 @@ async fn the_log_is_not_cut_before_the_machine_is_flushed() {
 
 #[tokio::test]
 async fn a_flush_that_ends_late_does_not_take_the_mark_back() {
-    let disk = Disk::new();
+    let disk = TestLogFolder::new();
     let shared = disk.open();
     let log = group(1, &shared);
     let at = |index| flushed_at(LogId::new(LeaderId::new(1, 0), index));
@@ -283,8 +288,10 @@ async fn a_flush_that_ends_late_does_not_take_the_mark_back() {
 
 #[tokio::test]
 async fn groups_do_not_see_each_other() {
-    let (disk, mut log, _) = Builder.build().await.unwrap();
-    S::feed_10_logs_vote_self(&mut log).await.unwrap();
+    let (disk, mut log, _) = TestStoreBuilder.build().await.unwrap();
+    StorageSuite::feed_10_logs_vote_self(&mut log)
+        .await
+        .unwrap();
     let shared = log.0.shared.clone();
     for other in [2, 4] {
         let mut other = group(other, &shared);
@@ -300,9 +307,12 @@ async fn groups_do_not_see_each_other() {
 
 #[tokio::test]
 async fn entries_are_read_from_disk_when_memory_has_given_them_up() {
-    let (_disk, mut log, _) = Builder.build().await.unwrap();
-    S::feed_10_logs_vote_self(&mut log).await.unwrap();
-    log.0.cool(BootTime::now() + Duration::from_secs(1));
+    let (_disk, mut log, _) = TestStoreBuilder.build().await.unwrap();
+    StorageSuite::feed_10_logs_vote_self(&mut log)
+        .await
+        .unwrap();
+    log.0
+        .evict_if_idle(BootTime::now() + Duration::from_secs(1));
     assert!(log.0.state().cache.first().is_none());
     let indexes: Vec<u64> = log
         .try_get_log_entries(3..=9)
@@ -316,7 +326,7 @@ async fn entries_are_read_from_disk_when_memory_has_given_them_up() {
 
 #[tokio::test]
 async fn nothing_is_written_after_a_failed_sync() {
-    let disk = Disk::new();
+    let disk = TestLogFolder::new();
     let shared = disk.open();
     let mut one = group(1, &shared);
     let mut other = group(2, &shared);

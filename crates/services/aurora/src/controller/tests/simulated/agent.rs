@@ -1,23 +1,25 @@
-//! A simulated agent of one member. Like `agent::steps`, it executes what `decide_member` says.
+//! A simulated agent of one member. Like `agent::reconcile_steps`, it executes what `decide_member` says.
 
 use quorate_base::{Epoch, NodeId};
 use quorate_rds::clusters::fixture::address;
 use quorate_rds::clusters::model::Cluster;
-use quorate_rds::clusters::records::{self, At};
+use quorate_rds::clusters::transitions::{self, MemberAtEpoch};
 use quorate_rds::model::MemberState;
 
-use super::super::region::Region;
-use super::storage::{Breach, Broken, Storage};
-use crate::decide::member::{EngineFacts, MemberFacts, MemberStep, MountFacts, decide_member};
+use super::super::region::TestRegion;
+use super::storage::{GuaranteeViolation, InjectedBug, SimulatedVolume};
+use crate::decide::member::{
+    MemberStep, MemberStepInputs, ObservedEngineState, ObservedMountState, decide_member,
+};
 
 #[derive(Debug)]
-pub(super) struct Agent {
+pub(super) struct SimulatedAgent {
     pub(super) id: String,
     pub(super) node: NodeId,
     /// The cluster's catalog record as the simulated agent last saw it.
     pub(super) view: Cluster,
-    pub(super) mount: MountFacts,
-    pub(super) engine: EngineFacts,
+    pub(super) mount: ObservedMountState,
+    pub(super) engine: ObservedEngineState,
     crashed: bool,
     pub(super) gave_up: Option<Epoch>,
     /// The last epoch at which this simulated node opened the volume, according to its disk.
@@ -26,17 +28,22 @@ pub(super) struct Agent {
     follows: bool,
     /// The number of client writes that this simulated member's engine has applied.
     rows: u64,
-    broken: Option<Broken>,
+    broken: Option<InjectedBug>,
 }
 
-impl Agent {
-    pub(super) fn new(id: &str, node: &NodeId, view: &Cluster, broken: Option<Broken>) -> Agent {
-        Agent {
+impl SimulatedAgent {
+    pub(super) fn new(
+        id: &str,
+        node: &NodeId,
+        view: &Cluster,
+        broken: Option<InjectedBug>,
+    ) -> SimulatedAgent {
+        SimulatedAgent {
             id: id.to_owned(),
             node: node.clone(),
             view: view.clone(),
-            mount: MountFacts::None,
-            engine: EngineFacts::Down,
+            mount: ObservedMountState::None,
+            engine: ObservedEngineState::Down,
             crashed: false,
             gave_up: None,
             opened: None,
@@ -59,52 +66,60 @@ impl Agent {
     }
 
     pub(super) fn crash_engine(&mut self) {
-        self.crashed |= self.engine != EngineFacts::Down;
-        self.engine = EngineFacts::Down;
+        self.crashed |= self.engine != ObservedEngineState::Down;
+        self.engine = ObservedEngineState::Down;
     }
 
     fn end_all(&mut self) {
-        (self.mount, self.engine) = (MountFacts::None, EngineFacts::Down);
+        (self.mount, self.engine) = (ObservedMountState::None, ObservedEngineState::Down);
         (self.crashed, self.follows) = (false, false);
     }
 
     /// Advances the simulated mount and engine, independently of the agent. Clients write to any engine that accepts writes.
-    pub(super) fn work(&mut self, storage: &mut Storage, is_writable: bool) -> Result<(), Breach> {
+    pub(super) fn work(
+        &mut self,
+        storage: &mut SimulatedVolume,
+        is_writable: bool,
+    ) -> Result<(), GuaranteeViolation> {
         match (self.mount, self.engine) {
-            (MountFacts::Ended, _) => {}
-            (MountFacts::Opening { at: None }, _) => self.mount = MountFacts::Mounted { at: None },
-            (MountFacts::Opening { at: Some(at) }, _) if is_writable => {
+            (ObservedMountState::Ended, _) => {}
+            (ObservedMountState::Opening { at: None }, _) => {
+                self.mount = ObservedMountState::Mounted { at: None }
+            }
+            (ObservedMountState::Opening { at: Some(at) }, _) if is_writable => {
                 self.mount = match storage.open(at, &self.id)? {
-                    true if self.follows => MountFacts::Sealed { at },
-                    true => MountFacts::Mounted { at: Some(at) },
-                    false => MountFacts::Ended,
+                    true if self.follows => ObservedMountState::Sealed { at },
+                    true => ObservedMountState::Mounted { at: Some(at) },
+                    false => ObservedMountState::Ended,
                 };
             }
-            (MountFacts::Mounted { at: Some(at) }, EngineFacts::Writes) => {
+            (ObservedMountState::Mounted { at: Some(at) }, ObservedEngineState::Writes) => {
                 if is_writable && !storage.write(at, &mut self.rows)? {
-                    self.mount = MountFacts::Ended;
+                    self.mount = ObservedMountState::Ended;
                 }
             }
-            (_, EngineFacts::Writes) => return Err(Breach::NotDurable),
-            (_, EngineFacts::Reads) => self.rows = storage.rows.min(self.rows + 1),
-            (_, EngineFacts::Down) => {}
+            (_, ObservedEngineState::Writes) => return Err(GuaranteeViolation::NotDurable),
+            (_, ObservedEngineState::Reads) => self.rows = storage.rows.min(self.rows + 1),
+            (_, ObservedEngineState::Down) => {}
         }
         Ok(())
     }
 
-    fn facts(&mut self) -> MemberFacts {
+    fn facts(&mut self) -> MemberStepInputs {
         let cluster = &self.view;
         let writes = cluster.is_writer(&self.id);
         let has_opened = !matches!(
             self.mount,
-            MountFacts::None | MountFacts::Opening { at: None } | MountFacts::Mounted { at: None }
+            ObservedMountState::None
+                | ObservedMountState::Opening { at: None }
+                | ObservedMountState::Mounted { at: None }
         );
         if writes && !has_opened && cluster.opened == Some(cluster.epoch) {
             self.gave_up = cluster.opened;
         }
-        MemberFacts {
+        MemberStepInputs {
             desired: cluster.desired,
-            deleted: records::may_let_go(cluster, &self.id),
+            deleted: transitions::may_stop_deleted_member(cluster, &self.id),
             paused: cluster.members[&self.id].is_paused(),
             writes,
             epoch: cluster.epoch,
@@ -123,19 +138,24 @@ impl Agent {
 
     /// Polls once, and executes the member's next step. Unless `is_lucky`, a promotion fails and a new reader cannot switch to
     /// newer snapshots of the volume.
-    pub(super) async fn step(&mut self, region: &Region, storage: &mut Storage, is_lucky: bool) {
+    pub(super) async fn step(
+        &mut self,
+        region: &TestRegion,
+        storage: &mut SimulatedVolume,
+        is_lucky: bool,
+    ) {
         if !self.is_placed_in(&self.view) {
             return self.end_all();
         }
         let at = Some(self.view.epoch);
         match decide_member(&self.facts()) {
             MemberStep::StopAll | MemberStep::StopInOrder => self.end_all(),
-            MemberStep::NoteStopped => drop(self.change(region, records::member_stopped).await),
+            MemberStep::NoteStopped => drop(self.change(region, transitions::member_stopped).await),
             MemberStep::Pause => self.pause(region, storage).await,
             MemberStep::LetGo => {
                 self.end_all();
                 self.change(region, |cluster, at| {
-                    records::member_let_go(cluster, at.member, at.node)
+                    transitions::member_cleaned_up(cluster, at.member, at.node)
                 })
                 .await;
             }
@@ -143,84 +163,84 @@ impl Agent {
                 self.end_all();
                 self.gave_up = at;
             }
-            MemberStep::Seal if self.broken == Some(Broken::Seal) => {
-                self.engine = EngineFacts::Writes
+            MemberStep::Seal if self.broken == Some(InjectedBug::Seal) => {
+                self.engine = ObservedEngineState::Writes
             }
             MemberStep::MountWriter | MemberStep::Seal => {
                 self.opened = at;
-                if self.broken == Some(Broken::Claim)
-                    || self.change(region, records::volume_opened).await
+                if self.broken == Some(InjectedBug::Claim)
+                    || self.change(region, transitions::volume_opened).await
                 {
-                    self.mount = MountFacts::Opening { at };
+                    self.mount = ObservedMountState::Opening { at };
                 }
             }
             MemberStep::Promote if is_lucky => self.promote(storage),
             MemberStep::Promote | MemberStep::Remount => {
                 self.end_all();
-                self.mount = MountFacts::Mounted { at };
+                self.mount = ObservedMountState::Mounted { at };
             }
             MemberStep::MountReader => {
-                self.change(region, records::member_builds).await;
+                self.change(region, transitions::member_builds).await;
                 self.follows = is_lucky && self.view.writer_runs();
-                (self.mount, self.rows) = (MountFacts::Opening { at: None }, storage.rows);
+                (self.mount, self.rows) = (ObservedMountState::Opening { at: None }, storage.rows);
             }
             MemberStep::Initialize | MemberStep::StartWriter => {
-                (self.engine, self.rows) = (EngineFacts::Writes, storage.rows)
+                (self.engine, self.rows) = (ObservedEngineState::Writes, storage.rows)
             }
-            MemberStep::StartReader => self.engine = EngineFacts::Reads,
+            MemberStep::StartReader => self.engine = ObservedEngineState::Reads,
             MemberStep::Restart => self.restart(region).await,
             MemberStep::Supervise => drop(self.change(region, serves).await),
             MemberStep::Upgrade | MemberStep::Wait(_) => {}
         }
     }
 
-    fn promote(&mut self, storage: &mut Storage) {
-        if self.broken != Some(Broken::Tail) {
+    fn promote(&mut self, storage: &mut SimulatedVolume) {
+        if self.broken != Some(InjectedBug::Tail) {
             self.rows = storage.rows;
         }
-        self.mount = MountFacts::Mounted {
+        self.mount = ObservedMountState::Mounted {
             at: Some(self.view.epoch),
         };
-        (self.engine, self.follows) = (EngineFacts::Writes, false);
+        (self.engine, self.follows) = (ObservedEngineState::Writes, false);
         storage.promotions += 1;
     }
 
-    async fn pause(&mut self, region: &Region, storage: &mut Storage) {
+    async fn pause(&mut self, region: &TestRegion, storage: &mut SimulatedVolume) {
         let member = &self.view.members[&self.id];
-        if member.state == MemberState::Running && self.engine != EngineFacts::Down {
+        if member.state == MemberState::Running && self.engine != ObservedEngineState::Down {
             let is_followed = self.view.is_writer(&self.id)
                 && self
                     .view
                     .readers()
                     .any(|(_, reader)| reader.state == MemberState::Running);
             self.change(region, |cluster, at| {
-                records::member_falls_asleep(cluster, at)
+                transitions::member_falls_asleep(cluster, at)
                     .filter(|_| !is_followed && *cluster == self.view)
             })
             .await;
-        } else if !member.sleeps() || self.mount != MountFacts::None {
+        } else if !member.sleeps() || self.mount != ObservedMountState::None {
             self.end_all();
-            storage.pauses += u64::from(self.change(region, records::member_sleeps).await);
+            storage.pauses += u64::from(self.change(region, transitions::member_sleeps).await);
         }
     }
 
-    async fn restart(&mut self, region: &Region) {
-        self.change(region, records::member_builds).await;
-        self.engine = EngineFacts::Down;
+    async fn restart(&mut self, region: &TestRegion) {
+        self.change(region, transitions::member_builds).await;
+        self.engine = ObservedEngineState::Down;
         if self.follows {
             self.end_all();
         }
-        self.change(region, records::member_rebooted).await;
+        self.change(region, transitions::member_rebooted).await;
     }
 
     /// Changes the cluster's newest record, using the epoch from this agent's possibly stale view.
     async fn change(
         &self,
-        region: &Region,
-        change: impl Fn(&Cluster, &At<'_>) -> Option<Cluster>,
+        region: &TestRegion,
+        change: impl Fn(&Cluster, &MemberAtEpoch<'_>) -> Option<Cluster>,
     ) -> bool {
         let stored = region.cluster().await;
-        let at = At {
+        let at = MemberAtEpoch {
             member: &self.id,
             node: &self.node,
             epoch: self.view.epoch,
@@ -232,7 +252,7 @@ impl Agent {
         };
         region
             .catalog
-            .commit(records::change(&stored, &record))
+            .commit(transitions::change(&stored, &record))
             .await
             .unwrap();
         true
@@ -243,10 +263,10 @@ pub(super) fn address_of(member: &str) -> std::net::SocketAddr {
     address(member[1..].parse().unwrap())
 }
 
-fn serves(cluster: &Cluster, at: &At<'_>) -> Option<Cluster> {
-    let Some(record) = records::writer_serves(cluster, at, address_of(at.member)) else {
-        return records::reader_runs(cluster, at, address_of(at.member));
+fn serves(cluster: &Cluster, at: &MemberAtEpoch<'_>) -> Option<Cluster> {
+    let Some(record) = transitions::writer_serves(cluster, at, address_of(at.member)) else {
+        return transitions::reader_runs(cluster, at, address_of(at.member));
     };
     let fingerprint = cluster.settings.master_verifier.fingerprint();
-    records::credentials_taken(&record, at, &fingerprint).or(Some(record))
+    transitions::credentials_taken(&record, at, &fingerprint).or(Some(record))
 }

@@ -5,5 +5,5 @@
 
 mod agent;
 mod seeds;
+mod simulation;
 mod storage;
-mod world;

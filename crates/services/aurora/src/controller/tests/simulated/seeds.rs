@@ -1,7 +1,7 @@
 //! `SEEDS=n` runs more seeds, and `FROM=n` others.
 
-use super::storage::{Breach, Broken};
-use super::world::run_seed;
+use super::simulation::run_seed;
+use super::storage::{GuaranteeViolation, InjectedBug};
 
 fn number(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |number| number.parse().unwrap())
@@ -31,7 +31,7 @@ async fn the_same_seed_is_the_same_run() {
     assert_eq!((one.opened, one.rows), (other.opened, other.rows));
 }
 
-async fn first_breach(broken: Broken) -> Option<Breach> {
+async fn first_breach(broken: InjectedBug) -> Option<GuaranteeViolation> {
     for seed in 1..100 {
         if let Err(breach) = run_seed(seed, Some(broken)).await {
             return Some(breach);
@@ -43,9 +43,15 @@ async fn first_breach(broken: Broken) -> Option<Breach> {
 #[tokio::test]
 async fn each_broken_rule_is_caught() {
     assert!(matches!(
-        first_breach(Broken::Claim).await,
-        Some(Breach::OpenedTwice(_))
+        first_breach(InjectedBug::Claim).await,
+        Some(GuaranteeViolation::OpenedTwice(_))
     ));
-    assert_eq!(first_breach(Broken::Tail).await, Some(Breach::Lost));
-    assert_eq!(first_breach(Broken::Seal).await, Some(Breach::NotDurable));
+    assert_eq!(
+        first_breach(InjectedBug::Tail).await,
+        Some(GuaranteeViolation::Lost)
+    );
+    assert_eq!(
+        first_breach(InjectedBug::Seal).await,
+        Some(GuaranteeViolation::NotDurable)
+    );
 }

@@ -6,7 +6,7 @@ use quorate_base::Epoch;
 
 /// A violated guarantee.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Breach {
+pub(super) enum GuaranteeViolation {
     OpenedTwice(Epoch),
     /// An engine accepted a new write although it lacked an earlier acknowledged one.
     Lost,
@@ -19,7 +19,7 @@ pub(super) enum Breach {
 
 /// A bug that is injected into the simulated agents, to show that the checks detect it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Broken {
+pub(super) enum InjectedBug {
     /// Injected bug: an agent opens the volume at an epoch without claiming that epoch in the catalog.
     Claim,
     /// Injected bug: a reader is promoted without replaying the rest of the log.
@@ -29,7 +29,7 @@ pub(super) enum Broken {
 }
 
 #[derive(Default)]
-pub(super) struct Storage {
+pub(super) struct SimulatedVolume {
     /// The member that opened each epoch. The last one may write.
     pub(super) opened: BTreeMap<Epoch, String>,
     /// The number of acknowledged writes on the simulated volume.
@@ -40,26 +40,26 @@ pub(super) struct Storage {
     pub(super) pauses: u64,
 }
 
-impl Storage {
+impl SimulatedVolume {
     fn is_fenced(&self, at: Epoch) -> bool {
         self.opened.keys().next_back() > Some(&at)
     }
 
     /// Opens the volume at an epoch. False if a later epoch has fenced this one.
-    pub(super) fn open(&mut self, at: Epoch, member: &str) -> Result<bool, Breach> {
+    pub(super) fn open(&mut self, at: Epoch, member: &str) -> Result<bool, GuaranteeViolation> {
         match self.opened.insert(at, member.to_owned()) {
-            Some(_) => Err(Breach::OpenedTwice(at)),
+            Some(_) => Err(GuaranteeViolation::OpenedTwice(at)),
             None => Ok(!self.is_fenced(at)),
         }
     }
 
     /// Simulates one client write by the writer of epoch `at`, incrementing its row count. Returns false if that writer is fenced.
-    pub(super) fn write(&mut self, at: Epoch, rows: &mut u64) -> Result<bool, Breach> {
+    pub(super) fn write(&mut self, at: Epoch, rows: &mut u64) -> Result<bool, GuaranteeViolation> {
         if self.is_fenced(at) {
             return Ok(false);
         }
         if *rows != self.rows {
-            return Err(Breach::Lost);
+            return Err(GuaranteeViolation::Lost);
         }
         self.rows += 1;
         *rows = self.rows;

@@ -3,14 +3,14 @@
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 
-use crate::api::constraints::{Body, check};
-use crate::api::context::{Attempt, Context};
+use crate::api::constraints::{JsonRequestBody, check};
+use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::response::seconds;
 use crate::api::tables::backups::source;
-use crate::api::tables::read::named_table;
+use crate::api::tables::describe_and_list::named_table;
 use crate::backups::close;
 use crate::model::{
     Backup, BackupKind, BackupPoint, BackupState, DAYS_MAX, TableRecord, TableStatus,
@@ -18,9 +18,9 @@ use crate::model::{
 
 /// A table's continuous backup, if it has one.
 async fn backup_of(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     table: &TableRecord,
-) -> Result<Option<Stored<Backup>>, ApiError> {
+) -> Result<Option<StoredRecord<Backup>>, ApiError> {
     match table.taps.recovery() {
         Some(tap) => Ok(context
             .catalog()
@@ -31,8 +31,8 @@ async fn backup_of(
 }
 
 pub(in crate::api::tables) async fn describe(
-    context: &Context<'_>,
-    body: &Body<'_>,
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
 ) -> Result<Value, ApiError> {
     let table = source::table(context, named_table(context, body)?).await?;
     let recovery = match backup_of(context, &table.record)
@@ -61,8 +61,8 @@ pub(in crate::api::tables) async fn describe(
 }
 
 pub(in crate::api::tables) async fn update(
-    context: &Context<'_>,
-    body: &Body<'_>,
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
 ) -> Result<Value, ApiError> {
     const NAME: &str = "PointInTimeRecoverySpecification";
     let requested = body.fields().structure(NAME, NAME)?.unwrap_or_default();
@@ -85,10 +85,10 @@ pub(in crate::api::tables) async fn update(
 }
 
 async fn switch(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
     wanted: Option<BackupKind>,
-) -> Result<(), Attempt> {
+) -> Result<(), CatalogUpdateError> {
     let catalog = context.catalog();
     let table = source::table(context, name).await?;
     match (
@@ -121,9 +121,9 @@ async fn switch(
 }
 
 /// A DynamoDB table that has point-in-time recovery enabled, with its continuous backup.
-pub(super) struct Recoverable {
+pub(super) struct PitrEnabledTable {
     pub(super) table: TableRecord,
-    pub(super) backup: Stored<Backup>,
+    pub(super) backup: StoredRecord<Backup>,
     /// A timestamp that covers all of the table's writes acknowledged so far. A restore or export to that time waits until the
     /// archived change log reaches it.
     pub(super) present: UnixMillis,
@@ -134,14 +134,17 @@ pub(super) fn not_enabled(name: &str) -> ApiError {
     ApiError::dynamodb("PointInTimeRecoveryUnavailableException", why)
 }
 
-impl Recoverable {
-    pub(super) async fn find(context: &Context<'_>, name: &str) -> Result<Recoverable, ApiError> {
+impl PitrEnabledTable {
+    pub(super) async fn find(
+        context: &RequestContext<'_>,
+        name: &str,
+    ) -> Result<PitrEnabledTable, ApiError> {
         let table = source::table(context, name).await?.record;
         let backup = backup_of(context, &table)
             .await?
             .ok_or_else(|| not_enabled(name))?;
         let present = crate::backups::present(&context.region.calls, &table, &backup.record).await;
-        Ok(Recoverable {
+        Ok(PitrEnabledTable {
             table,
             backup,
             present,

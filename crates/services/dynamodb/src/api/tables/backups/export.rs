@@ -5,30 +5,32 @@ use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
 use quorate_control::{Txn, retry};
-use quorate_dynamo_files::Encoding;
+use quorate_dynamo_files::ItemEncoding;
 
-use crate::api::constraints::{Fields, required};
-use crate::api::context::{Attempt, Context};
+use crate::api::constraints::{JsonFields, required};
+use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::response::seconds;
-use crate::api::tables::backups::continuous::Recoverable;
-use crate::api::tables::backups::transfer::{
-    EXPORTS, TEXT_CHARS_MAX, TransferRequest, answer, new_id,
+use crate::api::tables::backups::continuous::PitrEnabledTable;
+use crate::api::tables::backups::export_import::{
+    EXPORTS, ExportImportRequest, TEXT_CHARS_MAX, answer, new_id,
 };
-use crate::model::{DAY_MS, Export, Increment, Tally, Transfer, TransferKind};
+use crate::model::{
+    DAY_MS, Export, ExportImportJob, ExportImportTotals, ExportOrImport, IncrementalExport,
+};
 
 const BAD_TIME: &str = "InvalidExportTimeException";
 
 pub(in crate::api::tables) async fn export(
-    context: &Context<'_>,
-    fields: &Fields<'_>,
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
     body: &Bytes,
 ) -> Result<Value, ApiError> {
     let name = required("TableArn", fields.table(context, "TableArn")?)?;
-    let request = TransferRequest::read(body, fields, fields, "S3Prefix")?;
+    let request = ExportImportRequest::read(body, fields, fields, "S3Prefix")?;
     let encoding = match fields.choice("ExportFormat", &["DYNAMODB_JSON", "ION"])? {
-        Some("ION") => Encoding::Ion,
-        _ => Encoding::Json,
+        Some("ION") => ItemEncoding::Ion,
+        _ => ItemEncoding::Json,
     };
     let sse_algorithm = fields
         .choice("S3SseAlgorithm", &["AES256", "KMS"])?
@@ -40,15 +42,15 @@ pub(in crate::api::tables) async fn export(
         if let Some(earlier) = request.repeated(context, &EXPORTS).await? {
             return Ok(earlier);
         }
-        let source = Recoverable::find(context, name).await?;
+        let source = PitrEnabledTable::find(context, name).await?;
         context.require_key(&source.table)?;
         let of = source.point_in_time(point_in_time, BAD_TIME)?;
         let mut increment = increment;
-        if let Some(Increment { from, .. }) = &mut increment {
+        if let Some(IncrementalExport { from, .. }) = &mut increment {
             *from = source.point_in_time(Some(*from), BAD_TIME)?.point_in_time;
             if !(1..=DAY_MS).contains(&of.point_in_time.millis_since(*from)) {
                 let why = "ExportToTime must be after ExportFromTime, by 24 hours at most";
-                return Err(Attempt::from(ApiError::dynamodb(BAD_TIME, why)));
+                return Err(CatalogUpdateError::from(ApiError::dynamodb(BAD_TIME, why)));
             }
         }
         let export = Export {
@@ -62,7 +64,7 @@ pub(in crate::api::tables) async fn export(
         let transfer = request.transfer(
             context.table_arn(name),
             &source.table,
-            TransferKind::Export(export),
+            ExportOrImport::Export(export),
         );
         // Rewrite the backup's record unchanged. A concurrent deletion that found no restore or export reading the backup then gets
         // a write conflict.
@@ -73,7 +75,9 @@ pub(in crate::api::tables) async fn export(
     Ok(begun.await?)
 }
 
-fn read_times(fields: &Fields<'_>) -> Result<(Option<Increment>, Option<UnixMillis>), ApiError> {
+fn read_times(
+    fields: &JsonFields<'_>,
+) -> Result<(Option<IncrementalExport>, Option<UnixMillis>), ApiError> {
     const NAME: &str = "IncrementalExportSpecification";
     let kind = fields.choice("ExportType", &["FULL_EXPORT", "INCREMENTAL_EXPORT"])?;
     match (
@@ -86,7 +90,7 @@ fn read_times(fields: &Fields<'_>) -> Result<(Option<Increment>, Option<UnixMill
             let view = fields.choice("ExportViewType", &["NEW_IMAGE", "NEW_AND_OLD_IMAGES"])?;
             let from = required("ExportFromTime", fields.time("ExportFromTime")?)?;
             Ok((
-                Some(Increment {
+                Some(IncrementalExport {
                     from,
                     old_images: view != Some("NEW_IMAGE"),
                 }),
@@ -103,9 +107,9 @@ fn read_times(fields: &Fields<'_>) -> Result<(Option<Increment>, Option<UnixMill
 /// The response fields that only exports have.
 pub(super) fn response_fields(
     id: &str,
-    transfer: &Transfer,
+    transfer: &ExportImportJob,
     export: &Export,
-    tally: Option<&Tally>,
+    tally: Option<&ExportImportTotals>,
 ) -> Value {
     let tally = tally.filter(|tally| tally.failure.is_none());
     let point_in_time = seconds(export.of.point_in_time);

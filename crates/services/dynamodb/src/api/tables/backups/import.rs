@@ -4,27 +4,30 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 
 use quorate_control::{Txn, retry};
-use quorate_dynamo_files::{Compression, Encoding, Format};
+use quorate_dynamo_files::{Compression, FileFormat, ItemEncoding};
 
-use crate::api::constraints::{Fields, required};
-use crate::api::context::{Attempt, Context};
+use crate::api::constraints::{JsonFields, required};
+use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
+use crate::api::tables::backups::export_import::{ExportImportRequest, IMPORTS, answer, new_id};
 use crate::api::tables::backups::source::require_archive;
-use crate::api::tables::backups::transfer::{IMPORTS, TransferRequest, answer, new_id};
 use crate::api::tables::create::{insert, requested_table};
 use crate::api::tables::describe::{billing_mode, table_description};
-use crate::model::{Billing, BucketPlace, Filling, Import, TableRecord, Tally, TransferKind};
+use crate::model::{
+    Billing, ExportImportTotals, ExportOrImport, Import, InitialItemsSource, S3Location,
+    TableRecord,
+};
 
 /// The size limit of a `HeaderList`, which is kept in the catalog.
 const HEADER_BYTES_MAX: usize = 64 << 10;
 
 pub(in crate::api::tables) async fn import(
-    context: &Context<'_>,
-    fields: &Fields<'_>,
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
     body: &Bytes,
 ) -> Result<Value, ApiError> {
     let part = |name| required(name, fields.structure(name, name)?);
-    let request = TransferRequest::read(body, fields, &part("S3BucketSource")?, "S3KeyPrefix")?;
+    let request = ExportImportRequest::read(body, fields, &part("S3BucketSource")?, "S3KeyPrefix")?;
     let format = read_format(fields)?;
     let compression = match fields.choice("InputCompressionType", &["GZIP", "ZSTD", "NONE"])? {
         Some("GZIP") => Compression::Gzip,
@@ -35,7 +38,7 @@ pub(in crate::api::tables) async fn import(
     fields.all_known()?;
     require_archive(context).await?;
     let id = new_id();
-    table.filling = Some(Filling::Import(id.clone()));
+    table.filling = Some(InitialItemsSource::Import(id.clone()));
     let transfer = |table: &TableRecord| {
         let import = Import {
             table_name: name.to_owned(),
@@ -47,7 +50,7 @@ pub(in crate::api::tables) async fn import(
         request.transfer(
             context.table_arn(name),
             table,
-            TransferKind::Import(Box::new(import)),
+            ExportOrImport::Import(Box::new(import)),
         )
     };
     let begun = retry(|| async {
@@ -58,12 +61,12 @@ pub(in crate::api::tables) async fn import(
             Txn::new().insert(&id, &transfer(table))
         })
         .await?;
-        Ok::<_, Attempt>(answer(context, &id, &transfer(&table)))
+        Ok::<_, CatalogUpdateError>(answer(context, &id, &transfer(&table)))
     });
     Ok(begun.await?)
 }
 
-fn read_format(fields: &Fields<'_>) -> Result<Format, ApiError> {
+fn read_format(fields: &JsonFields<'_>) -> Result<FileFormat, ApiError> {
     let format = required(
         "InputFormat",
         fields.choice("InputFormat", &["DYNAMODB_JSON", "ION", "CSV"])?,
@@ -78,8 +81,8 @@ fn read_format(fields: &Fields<'_>) -> Result<Format, ApiError> {
                 "InputFormatOptions can only be specified when InputFormat is CSV",
             ));
         }
-        ("ION", None) => return Ok(Format::Typed(Encoding::Ion)),
-        (_, None) => return Ok(Format::Typed(Encoding::Json)),
+        ("ION", None) => return Ok(FileFormat::Typed(ItemEncoding::Ion)),
+        (_, None) => return Ok(FileFormat::Typed(ItemEncoding::Json)),
     };
     let delimiter = csv
         .choice("Delimiter", &[",", ";", ":", "|", "\t", " "])?
@@ -98,20 +101,20 @@ fn read_format(fields: &Fields<'_>) -> Result<Format, ApiError> {
             "HeaderList must name at least one column and must not exceed 64 KB",
         ));
     }
-    Ok(Format::Csv { delimiter, header })
+    Ok(FileFormat::Csv { delimiter, header })
 }
 
 /// The response fields that only imports have.
 pub(super) fn response_fields(
-    context: &Context<'_>,
-    place: &BucketPlace,
+    context: &RequestContext<'_>,
+    place: &S3Location,
     import: &Import,
-    tally: Option<&Tally>,
+    tally: Option<&ExportImportTotals>,
 ) -> Value {
     let table = table_description(context, &import.table_name, &import.table);
     let (format, options) = match &import.format {
-        Format::Typed(encoding) => (encoding.name(), Value::Null),
-        Format::Csv { delimiter, header } => (
+        FileFormat::Typed(encoding) => (encoding.name(), Value::Null),
+        FileFormat::Csv { delimiter, header } => (
             "CSV",
             json!({ "Csv": { "Delimiter": char::from(*delimiter), "HeaderList": header } }),
         ),

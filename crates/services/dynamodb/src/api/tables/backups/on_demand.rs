@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use quorate_control::{Stored, retry};
+use quorate_control::{StoredRecord, retry};
 
-use crate::api::constraints::{Fields, below_table, check, required};
-use crate::api::context::{Attempt, Context};
+use crate::api::constraints::{JsonFields, check, required, split_subresource_arn};
+use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::response::{page, present, seconds};
 use crate::api::tables::backups::source;
@@ -16,8 +16,8 @@ use crate::model::{Backup, BackupKind, BackupState, TableRecord, TableStatus, Tt
 const PAGE_MAX: usize = 100;
 
 pub(in crate::api::tables) async fn create(
-    context: &Context<'_>,
-    fields: &Fields<'_>,
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
 ) -> Result<Value, ApiError> {
     let table = required("TableName", fields.table(context, "TableName")?)?;
     let name = fields.text("BackupName")?;
@@ -42,8 +42,11 @@ fn is_visible(backup: &Backup) -> bool {
     backup.state != BackupState::Deleting && !matches!(backup.kind, BackupKind::Continuous(_))
 }
 
-pub(super) async fn find(context: &Context<'_>, arn: &str) -> Result<Stored<Backup>, ApiError> {
-    let (table, id) = below_table(context, arn, "backup")
+pub(super) async fn find(
+    context: &RequestContext<'_>,
+    arn: &str,
+) -> Result<StoredRecord<Backup>, ApiError> {
+    let (table, id) = split_subresource_arn(context, arn, "backup")
         .ok_or_else(|| ApiError::validation("Invalid Backup ARN"))?;
     let found = context.catalog().read::<Backup>(id).await?;
     let found = found.filter(|found| found.record.table_name == table && is_visible(&found.record));
@@ -56,8 +59,8 @@ pub(super) async fn find(context: &Context<'_>, arn: &str) -> Result<Stored<Back
 }
 
 pub(in crate::api::tables) async fn describe(
-    context: &Context<'_>,
-    fields: &Fields<'_>,
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
 ) -> Result<Value, ApiError> {
     let arn = fields.text("BackupArn")?;
     fields.all_known()?;
@@ -65,8 +68,8 @@ pub(in crate::api::tables) async fn describe(
 }
 
 pub(in crate::api::tables) async fn delete(
-    context: &Context<'_>,
-    fields: &Fields<'_>,
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
 ) -> Result<Value, ApiError> {
     let arn = fields.text("BackupArn")?;
     fields.all_known()?;
@@ -76,7 +79,7 @@ pub(in crate::api::tables) async fn delete(
             let why = format!(
                 "User is not allowed to delete the system backup with arn {arn}. It expires by itself"
             );
-            return Err(Attempt::from(ApiError::validation(why)));
+            return Err(CatalogUpdateError::from(ApiError::validation(why)));
         }
         if is_read(context.catalog().view(), &backup.id)? {
             return Err(ApiError::dynamodb(
@@ -95,8 +98,8 @@ pub(in crate::api::tables) async fn delete(
 }
 
 pub(in crate::api::tables) async fn list(
-    context: &Context<'_>,
-    fields: &Fields<'_>,
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
 ) -> Result<Value, ApiError> {
     let table = fields.table(context, "TableName")?;
     let from = fields.time("TimeRangeLowerBound")?;
@@ -141,7 +144,7 @@ fn size(backup: &Backup) -> (u64, u64) {
     backup.final_size.or(of_base).unwrap_or_default()
 }
 
-fn details(context: &Context<'_>, backup: &Backup) -> Value {
+fn details(context: &RequestContext<'_>, backup: &Backup) -> Value {
     let (kind, name) = match &backup.kind {
         BackupKind::Asked(name) => ("USER", name.clone()),
         _ => (
@@ -164,7 +167,7 @@ fn details(context: &Context<'_>, backup: &Backup) -> Value {
     }))
 }
 
-fn description(context: &Context<'_>, backup: &Backup) -> Value {
+fn description(context: &RequestContext<'_>, backup: &Backup) -> Value {
     let record = TableRecord {
         status: TableStatus::Active,
         ..backup.table.clone()

@@ -3,30 +3,32 @@
 use serde_json::{Value, json};
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn, retry};
+use quorate_control::{StoredRecord, Txn, retry};
 
-use crate::api::constraints::{Fields, Violations, required};
-use crate::api::context::{Attempt, Context};
+use crate::api::constraints::{ConstraintViolations, JsonFields, required};
+use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
-use crate::api::tables::backups::continuous::Recoverable;
-use crate::api::tables::backups::far::Far;
+use crate::api::tables::backups::continuous::PitrEnabledTable;
+use crate::api::tables::backups::cross_region::CrossRegionRestoreSource;
 use crate::api::tables::backups::on_demand;
 use crate::api::tables::create::{GLOBAL_KEYS_MAX, insert};
 use crate::api::tables::describe::table_description;
-use crate::api::tables::request::{IndexRequest, KeyRequest, SseRequest, Units, check_billing};
-use crate::api::tables::rules::{self, Owner};
+use crate::api::tables::request::{
+    IndexDefinitionRequest, KeySchemaElementRequest, SseRequest, ThroughputRequest, check_billing,
+};
+use crate::api::tables::validation::{self, ThroughputOwner};
 use crate::model::{
-    Backup, BackupPoint, BackupState, Billing, Filling, IndexStatus, KeyElement, TableClass,
-    TableRecord, Throughput,
+    Backup, BackupPoint, BackupState, Billing, IndexStatus, InitialItemsSource, KeyElement,
+    TableClass, TableRecord, Throughput,
 };
 
 pub(in crate::api::tables) async fn from_backup(
-    context: &Context<'_>,
-    fields: &Fields<'_>,
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
 ) -> Result<Value, ApiError> {
     let arn = fields.text("BackupArn")?;
-    let far = Far::of(context, arn);
-    let target = Target::read(context, fields)?;
+    let far = CrossRegionRestoreSource::of(context, arn);
+    let target = RestoreTargetTable::read(context, fields)?;
     let restored = retry(|| async {
         let backup = match &far {
             Some(far) => far.backup(context).await?,
@@ -46,7 +48,7 @@ pub(in crate::api::tables) async fn from_backup(
             point_in_time: record.created_at(),
             region: far.as_ref().map(|far| far.region.clone()),
         };
-        let filling = Filling::Restore {
+        let filling = InitialItemsSource::Restore {
             from,
             to_point_in_time: false,
             trouble: None,
@@ -60,12 +62,12 @@ pub(in crate::api::tables) async fn from_backup(
 }
 
 pub(in crate::api::tables) async fn to_point_in_time(
-    context: &Context<'_>,
-    fields: &Fields<'_>,
+    context: &RequestContext<'_>,
+    fields: &JsonFields<'_>,
 ) -> Result<Value, ApiError> {
     let name = fields.table(context, "SourceTableName")?;
     let arn = fields.string("SourceTableArn")?;
-    let far = arn.and_then(|arn| Far::of(context, arn));
+    let far = arn.and_then(|arn| CrossRegionRestoreSource::of(context, arn));
     let source = name.xor(if far.is_some() {
         arn
     } else {
@@ -73,7 +75,7 @@ pub(in crate::api::tables) async fn to_point_in_time(
     });
     let point_in_time = fields.time("RestoreDateTime")?;
     let latest = fields.boolean("UseLatestRestorableTime")?;
-    let target = Target::read(context, fields)?;
+    let target = RestoreTargetTable::read(context, fields)?;
     let source = source.ok_or_else(|| {
         ApiError::invalid("Exactly one of SourceTableArn and SourceTableName must be specified")
     })?;
@@ -85,13 +87,13 @@ pub(in crate::api::tables) async fn to_point_in_time(
     let restored = retry(|| async {
         let source = match &far {
             Some(far) => far.recoverable(context).await?,
-            None => Recoverable::find(context, source).await?,
+            None => PitrEnabledTable::find(context, source).await?,
         };
         let from = BackupPoint {
             region: far.as_ref().map(|far| far.region.clone()),
             ..source.point_in_time(point_in_time, "InvalidRestoreTimeException")?
         };
-        let filling = Filling::Restore {
+        let filling = InitialItemsSource::Restore {
             from,
             to_point_in_time: true,
             trouble: None,
@@ -105,36 +107,52 @@ pub(in crate::api::tables) async fn to_point_in_time(
 }
 
 /// A restore's target table, with the settings that override its source's.
-struct Target<'j> {
+struct RestoreTargetTable<'j> {
     name: &'j str,
     billing: Option<&'j str>,
-    provisioned: Option<Units>,
-    on_demand: Option<Units>,
-    local: Option<Vec<IndexRequest<'j>>>,
-    global: Option<Vec<IndexRequest<'j>>>,
+    provisioned: Option<ThroughputRequest>,
+    on_demand: Option<ThroughputRequest>,
+    local: Option<Vec<IndexDefinitionRequest<'j>>>,
+    global: Option<Vec<IndexDefinitionRequest<'j>>>,
     sse: Option<SseRequest<'j>>,
 }
 
-impl<'j> Target<'j> {
+impl<'j> RestoreTargetTable<'j> {
     /// Parses the request parameters that describe the restore's target table.
-    fn read(context: &Context<'_>, fields: &Fields<'j>) -> Result<Target<'j>, ApiError> {
+    fn read(
+        context: &RequestContext<'_>,
+        fields: &JsonFields<'j>,
+    ) -> Result<RestoreTargetTable<'j>, ApiError> {
         const LOCAL: &str = "LocalSecondaryIndexOverride";
         const GLOBAL: &str = "GlobalSecondaryIndexOverride";
-        let target = Target {
+        let target = RestoreTargetTable {
             name: required("TargetTableName", fields.table(context, "TargetTableName")?)?,
             billing: fields.string("BillingModeOverride")?,
-            provisioned: Units::of(fields, "ProvisionedThroughputOverride", Units::PROVISIONED)?,
-            on_demand: Units::of(fields, "OnDemandThroughputOverride", Units::ON_DEMAND)?,
-            local: IndexRequest::read_list(fields, LOCAL, "LocalSecondaryIndex")?,
-            global: IndexRequest::read_list(fields, GLOBAL, "GlobalSecondaryIndex")?,
+            provisioned: ThroughputRequest::of(
+                fields,
+                "ProvisionedThroughputOverride",
+                ThroughputRequest::PROVISIONED,
+            )?,
+            on_demand: ThroughputRequest::of(
+                fields,
+                "OnDemandThroughputOverride",
+                ThroughputRequest::ON_DEMAND,
+            )?,
+            local: IndexDefinitionRequest::read_list(fields, LOCAL, "LocalSecondaryIndex")?,
+            global: IndexDefinitionRequest::read_list(fields, GLOBAL, "GlobalSecondaryIndex")?,
             sse: SseRequest::read(fields, "SSESpecificationOverride")?,
         };
         fields.all_known()?;
-        let mut violations = Violations::new();
+        let mut violations = ConstraintViolations::new();
         check_billing(target.billing, &mut violations);
-        Units::check_provisioned(target.provisioned, None, &mut violations);
+        ThroughputRequest::check_provisioned(target.provisioned, None, &mut violations);
         for (name, list) in [(LOCAL, &target.local), (GLOBAL, &target.global)] {
-            IndexRequest::check_list(name, list.as_ref(), GLOBAL_KEYS_MAX, &mut violations);
+            IndexDefinitionRequest::check_list(
+                name,
+                list.as_ref(),
+                GLOBAL_KEYS_MAX,
+                &mut violations,
+            );
         }
         SseRequest::check(target.sse.as_ref(), &mut violations);
         violations.finish().map(|()| target)
@@ -142,14 +160,15 @@ impl<'j> Target<'j> {
 
     async fn create(
         &self,
-        context: &Context<'_>,
+        context: &RequestContext<'_>,
         source: &TableRecord,
-        backup: &Stored<Backup>,
-        filling: Filling,
-    ) -> Result<Value, Attempt> {
+        backup: &StoredRecord<Backup>,
+        filling: InitialItemsSource,
+    ) -> Result<Value, CatalogUpdateError> {
         context.require_key(source)?;
         let name = self.name;
-        let is_far = matches!(&filling, Filling::Restore { from, .. } if from.region.is_some());
+        let is_far =
+            matches!(&filling, InitialItemsSource::Restore { from, .. } if from.region.is_some());
         if is_far && self.sse.is_none() {
             return Err(ApiError::validation("Invalid Request: sseSpecificationOverride must be provided for cross-region restores").into());
         }
@@ -169,7 +188,7 @@ impl<'j> Target<'j> {
                     json!({ "TableDescription": table_description(context, name, &record) }),
                 );
             }
-            Some(Some(Filling::Restore { from, .. })) => {
+            Some(Some(InitialItemsSource::Restore { from, .. })) => {
                 let arn = context.backup_arn(&from.table_name, &from.backup);
                 (
                     "TableInUseException",
@@ -187,32 +206,33 @@ impl<'j> Target<'j> {
     /// Builds the restored table's record. Keys, indexes, billing and encryption are the source's. AWS restores nothing else.
     fn record(
         &self,
-        context: &Context<'_>,
+        context: &RequestContext<'_>,
         source: &TableRecord,
-        filling: Filling,
+        filling: InitialItemsSource,
     ) -> Result<TableRecord, ApiError> {
         let billing = match self.billing {
             Some("PAY_PER_REQUEST") => Billing::PayPerRequest,
             Some(_) => Billing::Provisioned,
             None => source.billing,
         };
-        let throughput = |owner: Owner<'_>, had: &Throughput, provisioned, on_demand| match (
-            provisioned,
-            on_demand,
-        ) {
-            (None, None) if billing == source.billing => Ok(Throughput {
-                increased_at: None,
-                decreased_at: None,
-                ..had.clone()
-            }),
-            _ => rules::created(owner, billing, provisioned, on_demand, None),
-        };
+        let throughput =
+            |owner: ThroughputOwner<'_>, had: &Throughput, provisioned, on_demand| match (
+                provisioned,
+                on_demand,
+            ) {
+                (None, None) if billing == source.billing => Ok(Throughput {
+                    increased_at: None,
+                    decreased_at: None,
+                    ..had.clone()
+                }),
+                _ => validation::created(owner, billing, provisioned, on_demand, None),
+            };
         let now = UnixMillis::now();
         let mut record = TableRecord {
             billing,
             on_demand_since: (billing == Billing::PayPerRequest).then_some(now),
             throughput: throughput(
-                Owner::Table,
+                ThroughputOwner::Table,
                 &source.throughput,
                 self.provisioned,
                 self.on_demand,
@@ -221,7 +241,7 @@ impl<'j> Target<'j> {
             ..source.copy(filling, now)
         };
         if let Some(sse) = &self.sse {
-            record.sse_key_arn = rules::sse(context, sse)?;
+            record.sse_key_arn = validation::sse(context, sse)?;
         }
         record
             .global_indexes
@@ -244,7 +264,7 @@ impl<'j> Target<'j> {
                 (requested.provisioned, requested.on_demand)
             });
             index.throughput = throughput(
-                Owner::Index(&index.name),
+                ThroughputOwner::Index(&index.name),
                 &index.throughput,
                 provisioned,
                 on_demand,
@@ -259,20 +279,20 @@ impl<'j> Target<'j> {
 /// Keeps only the indexes that the request names. A restore may leave indexes out, and cannot add any.
 fn keep_named<I>(
     indexes: &mut Vec<I>,
-    requested: Option<&[IndexRequest<'_>]>,
+    requested: Option<&[IndexDefinitionRequest<'_>]>,
     parts: impl Fn(&I) -> (&String, &Vec<KeyElement>),
 ) -> Result<(), ApiError> {
     let Some(requested) = requested else {
         return Ok(());
     };
-    let is = |requested: &IndexRequest<'_>, index: &I| {
+    let is = |requested: &IndexDefinitionRequest<'_>, index: &I| {
         let (name, keys) = parts(index);
         requested.name == Some(name)
             && requested
                 .keys
                 .iter()
                 .flatten()
-                .map(KeyRequest::element)
+                .map(KeySchemaElementRequest::element)
                 .eq(keys.iter().cloned())
     };
     if let Some(unknown) = requested

@@ -1,12 +1,12 @@
 //! Looks up the table that a request wants backed up, and begins the backup.
 
 use quorate_base::UnixMillis;
-use quorate_control::{Stored, Txn};
+use quorate_control::{StoredRecord, Txn};
 
-use crate::api::context::{Attempt, Context};
+use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::backups::fix_point;
-use crate::model::{Backup, BackupKind, NodeHome, TableRecord, TableStatus};
+use crate::model::{Backup, BackupKind, NodeDataFolder, TableRecord, TableStatus};
 
 pub(super) fn no_table(name: &str) -> ApiError {
     ApiError::dynamodb("TableNotFoundException", format!("Table not found: {name}"))
@@ -14,19 +14,19 @@ pub(super) fn no_table(name: &str) -> ApiError {
 
 /// Reads the record of the table to back up. A table that is still being restored or imported counts as missing.
 pub(super) async fn table(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
-) -> Result<Stored<TableRecord>, ApiError> {
+) -> Result<StoredRecord<TableRecord>, ApiError> {
     let table = context.catalog().read::<TableRecord>(name).await?;
     table
         .filter(|table| table.record.filling.is_none())
         .ok_or_else(|| no_table(name))
 }
 
-pub(super) async fn require_archive(context: &Context<'_>) -> Result<(), ApiError> {
+pub(super) async fn require_archive(context: &RequestContext<'_>) -> Result<(), ApiError> {
     if context
         .catalog()
-        .list::<NodeHome>()
+        .list::<NodeDataFolder>()
         .await?
         .iter()
         .any(|node| node.record.has_archive)
@@ -40,10 +40,10 @@ pub(super) async fn require_archive(context: &Context<'_>) -> Result<(), ApiErro
 
 /// Begins a table's backup. Its point in time is fixed before this returns, so the caller's later writes are not in it.
 pub(super) async fn begin(
-    context: &Context<'_>,
-    table: &Stored<TableRecord>,
+    context: &RequestContext<'_>,
+    table: &StoredRecord<TableRecord>,
     kind: BackupKind,
-) -> Result<Backup, Attempt> {
+) -> Result<Backup, CatalogUpdateError> {
     context.require_key(&table.record)?;
     if matches!(
         table.record.status,

@@ -3,26 +3,28 @@
 
 use quorate_base::UnixMillis;
 use quorate_control::{LinkError, Txn, retry};
-use quorate_dynamo_global::{Member, MemberState, ReplicationError};
-use quorate_dynamo_store::MemberId;
+use quorate_dynamo_global::{RegionalReplica, ReplicaLifecycle, ReplicationError};
+use quorate_dynamo_store::RegionalReplicaId;
 
-use crate::api::context::{Attempt, Context};
+use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::tables::delete::protected;
-use crate::api::tables::replicas::request::{Action, ReplicaRequest, Verb};
-use crate::global::{POLL, Polled};
-use crate::model::{Billing, Global, StreamView, TableRecord, TableStatus};
+use crate::api::tables::replicas::request::{
+    ReplicaUpdateAction, ReplicaUpdateKind, ReplicaUpdatesRequest,
+};
+use crate::global::{POLL, RemoteRegionStatus};
+use crate::model::{Billing, GlobalTableState, StreamView, TableRecord, TableStatus};
 
 /// Changes the replicas, and returns the table as the answer shows it.
 pub(in crate::api::tables) async fn update(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
-    request: &ReplicaRequest,
+    request: &ReplicaUpdatesRequest,
 ) -> Result<TableRecord, ApiError> {
     request.check(&context.region.name)?;
     let changed = retry(|| async {
         let read = context.table(name).await?;
-        let change = Change {
+        let change = ReplicaChange {
             context,
             name,
             request,
@@ -36,10 +38,10 @@ pub(in crate::api::tables) async fn update(
             .commit(Txn::new().replace(&read, &record))
             .await?;
         // As at AWS, the response to the request that adds a replica does not list it yet.
-        if request.count(Verb::Create) > 0 {
+        if request.count(ReplicaUpdateKind::Create) > 0 {
             (record.status, record.global) = (TableStatus::Updating, read.record.global);
         }
-        Ok::<_, Attempt>(record)
+        Ok::<_, CatalogUpdateError>(record)
     });
     Ok(changed.await?)
 }
@@ -68,11 +70,13 @@ pub(in crate::api::tables) fn check_settings(
 /// Checks that this one replica of a global table may be deleted, while the other replicas stay.
 pub(in crate::api::tables) fn check_deletion(
     name: &str,
-    global: &Global,
-    member: MemberId,
+    global: &GlobalTableState,
+    member: RegionalReplicaId,
 ) -> Result<(), ApiError> {
     // A replica may be deleted while it is still being created.
-    if global.group.is_changing() && global.group.members[&member].state != MemberState::Creating {
+    if global.group.is_changing()
+        && global.group.members[&member].state != ReplicaLifecycle::Creating
+    {
         return Err(being_updated(name));
     }
     if global.group.is_strong {
@@ -113,15 +117,15 @@ fn wrong_count() -> ApiError {
     )
 }
 
-struct Change<'a> {
-    context: &'a Context<'a>,
+struct ReplicaChange<'a> {
+    context: &'a RequestContext<'a>,
     name: &'a str,
-    request: &'a ReplicaRequest,
+    request: &'a ReplicaUpdatesRequest,
     table: &'a TableRecord,
     now: UnixMillis,
 }
 
-impl Change<'_> {
+impl ReplicaChange<'_> {
     /// Validates the requested changes of the table's replicas, and returns the table's record with them applied.
     fn apply(&self) -> Result<TableRecord, ApiError> {
         let is_strong = self.check_mode()?;
@@ -130,7 +134,8 @@ impl Change<'_> {
             .global
             .as_ref()
             .is_some_and(|global| global.group.is_changing());
-        let only_deletes = self.request.count(Verb::Delete) == self.request.actions.len();
+        let only_deletes =
+            self.request.count(ReplicaUpdateKind::Delete) == self.request.actions.len();
         if matches!(record.status, TableStatus::Creating | TableStatus::Deleting)
             || (is_changing && !only_deletes)
         {
@@ -147,10 +152,10 @@ impl Change<'_> {
         }
         let region = self.context.region.name.clone();
         let mut global = record.global.take().unwrap_or_else(|| {
-            Box::new(Global::begin(
+            Box::new(GlobalTableState::begin(
                 self.name,
                 &record,
-                MemberId(rand::random()),
+                RegionalReplicaId(rand::random()),
                 region,
                 is_strong,
             ))
@@ -171,7 +176,7 @@ impl Change<'_> {
             .request
             .actions
             .iter()
-            .any(|action| matches!(action.verb, Verb::Create));
+            .any(|action| matches!(action.verb, ReplicaUpdateKind::Create));
         if adds && record.billing == Billing::Provisioned && !indexes.all(is_scaled) {
             return Err(not_scaled());
         }
@@ -188,8 +193,8 @@ impl Change<'_> {
             .map(|group| group.is_strong)
             .or(request.is_strong)
             .unwrap_or(false);
-        let creates = request.count(Verb::Create);
-        let deletes = request.count(Verb::Delete);
+        let creates = request.count(ReplicaUpdateKind::Create);
+        let deletes = request.count(ReplicaUpdateKind::Delete);
         let witnesses = request
             .actions
             .iter()
@@ -218,22 +223,31 @@ impl Change<'_> {
         Err(ApiError::validation(why))
     }
 
-    fn act(&self, action: &Action, global: &mut Global) -> Result<(), ApiError> {
+    fn act(
+        &self,
+        action: &ReplicaUpdateAction,
+        global: &mut GlobalTableState,
+    ) -> Result<(), ApiError> {
         let mut overrides = action.overrides.clone();
         // Drop the replica's overrides for GSIs that the table does not have, as AWS ignores them.
         overrides
             .indexes
             .retain(|name, _| self.table.global_index(name).is_some());
         match (action.verb, self.member_of(action).map(|(id, _)| id)) {
-            (Verb::Create, None) => {
+            (ReplicaUpdateKind::Create, None) => {
                 self.context.require_key(self.table)?;
-                let member = Member {
+                let member = RegionalReplica {
                     is_witness: action.is_witness,
-                    ..Member::new(action.region.clone(), MemberState::Creating)
+                    ..RegionalReplica::new(action.region.clone(), ReplicaLifecycle::Creating)
                 };
-                global.add(MemberId(rand::random()), member, overrides, self.now);
+                global.add(
+                    RegionalReplicaId(rand::random()),
+                    member,
+                    overrides,
+                    self.now,
+                );
             }
-            (Verb::Create, Some(_)) => return Err(self.exists()),
+            (ReplicaUpdateKind::Create, Some(_)) => return Err(self.exists()),
             // Terraform matches this exact message to mean that the replica is already gone.
             (_, None) if self.table.global.is_none() => {
                 return Err(ApiError::validation(
@@ -247,27 +261,29 @@ impl Change<'_> {
                     action.region
                 )));
             }
-            (Verb::Update, Some(id)) => global.set_overrides(id, overrides, self.now),
-            (Verb::Delete, Some(id)) => {
+            (ReplicaUpdateKind::Update, Some(id)) => global.set_overrides(id, overrides, self.now),
+            (ReplicaUpdateKind::Delete, Some(id)) => {
                 if !global.group.is_strong {
                     check_deletion(self.name, global, id)?;
                 }
                 global.group.delete(id);
             }
-            (Verb::Disassociate, _) if global.group.is_strong => {
+            (ReplicaUpdateKind::Disassociate, _) if global.group.is_strong => {
                 return Err(ApiError::not_in_strong_mode("Disassociations"));
             }
-            (Verb::Disassociate, _) if global.is_protected => {
+            (ReplicaUpdateKind::Disassociate, _) if global.is_protected => {
                 return Err(ApiError::validation(
                     "The replica is protected against disassociation. Set DisassociationProtectionEnabled to false first.",
                 ));
             }
-            (Verb::Disassociate, Some(id)) => global.group.advance(id, MemberState::Leaving),
+            (ReplicaUpdateKind::Disassociate, Some(id)) => {
+                global.group.advance(id, ReplicaLifecycle::Leaving)
+            }
         }
         Ok(())
     }
 
-    fn members(&self) -> impl Iterator<Item = (MemberId, &Member)> {
+    fn members(&self) -> impl Iterator<Item = (RegionalReplicaId, &RegionalReplica)> {
         self.table.global.iter().flat_map(|global| {
             global
                 .group
@@ -276,7 +292,10 @@ impl Change<'_> {
         })
     }
 
-    fn member_of(&self, action: &Action) -> Option<(MemberId, &Member)> {
+    fn member_of(
+        &self,
+        action: &ReplicaUpdateAction,
+    ) -> Option<(RegionalReplicaId, &RegionalReplica)> {
         self.members().find(|(_, member)| {
             (&member.region, member.is_witness) == (&action.region, action.is_witness)
         })
@@ -307,9 +326,9 @@ impl Change<'_> {
             let has_table = self
                 .member_of(action)
                 .is_some_and(|(_, member)| member.takes_part() && !member.is_witness);
-            if action.verb == Verb::Create {
+            if action.verb == ReplicaUpdateKind::Create {
                 self.check_newcomer(action).await?;
-            } else if action.verb == Verb::Delete
+            } else if action.verb == ReplicaUpdateKind::Delete
                 && has_table
                 && self.inspect(action).await?.is_protected
             {
@@ -319,7 +338,7 @@ impl Change<'_> {
         Ok(())
     }
 
-    async fn check_newcomer(&self, action: &Action) -> Result<(), ApiError> {
+    async fn check_newcomer(&self, action: &ReplicaUpdateAction) -> Result<(), ApiError> {
         let polled = self.inspect(action).await?;
         if polled.has_table && !action.is_witness {
             return Err(self.exists());
@@ -341,10 +360,13 @@ impl Change<'_> {
         }
     }
 
-    async fn inspect(&self, Action { region, .. }: &Action) -> Result<Polled, ApiError> {
+    async fn inspect(
+        &self,
+        ReplicaUpdateAction { region, .. }: &ReplicaUpdateAction,
+    ) -> Result<RemoteRegionStatus, ApiError> {
         let links = &self.context.region.links;
         let why = match links
-            .call::<_, Result<Polled, ReplicationError>>(region, POLL, &self.name)
+            .call::<_, Result<RemoteRegionStatus, ReplicationError>>(region, POLL, &self.name)
             .await
         {
             Ok(Ok(polled)) => return Ok(polled),

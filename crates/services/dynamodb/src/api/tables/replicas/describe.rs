@@ -3,15 +3,15 @@
 use serde_json::{Map, Value, json};
 
 use quorate_base::Arn;
-use quorate_dynamo_global::{Member, MemberState};
+use quorate_dynamo_global::{RegionalReplica, ReplicaLifecycle};
 
-use crate::api::context::Context;
+use crate::api::context::RequestContext;
 use crate::api::response::present;
 use crate::api::tables::describe::class_name;
-use crate::model::{Overrides, Reads, TableRecord, TableStatus};
+use crate::model::{ReadThroughputOverrides, ReplicaOverrides, TableRecord, TableStatus};
 
 pub(in crate::api::tables) fn describe(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
     table: &TableRecord,
     view: &mut Map<String, Value>,
@@ -33,7 +33,7 @@ pub(in crate::api::tables) fn describe(
             .collect(),
     );
     if !witnesses.is_empty() {
-        let one = |member: &Member| json!({ "RegionName": member.region, "WitnessStatus": status(member) });
+        let one = |member: &RegionalReplica| json!({ "RegionName": member.region, "WitnessStatus": status(member) });
         put(
             "GlobalTableWitnesses",
             witnesses.iter().map(|(_, member)| one(member)).collect(),
@@ -49,22 +49,22 @@ pub(in crate::api::tables) fn describe(
     }
 }
 
-fn status(member: &Member) -> &'static str {
+fn status(member: &RegionalReplica) -> &'static str {
     match member.state {
-        MemberState::Creating => "CREATING",
-        MemberState::Active => "ACTIVE",
-        MemberState::Failed => "CREATION_FAILED",
-        MemberState::Leaving if !member.deletes => "UPDATING",
-        MemberState::Leaving | MemberState::Gone => "DELETING",
+        ReplicaLifecycle::Creating => "CREATING",
+        ReplicaLifecycle::Active => "ACTIVE",
+        ReplicaLifecycle::Failed => "CREATION_FAILED",
+        ReplicaLifecycle::Leaving if !member.deletes => "UPDATING",
+        ReplicaLifecycle::Leaving | ReplicaLifecycle::Gone => "DELETING",
     }
 }
 
 fn replica(
-    context: &Context<'_>,
+    context: &RequestContext<'_>,
     name: &str,
     table: &TableRecord,
-    member: &Member,
-    overrides: &Overrides,
+    member: &RegionalReplica,
+    overrides: &ReplicaOverrides,
 ) -> Value {
     let arn = Arn {
         service: String::from("dynamodb"),
@@ -87,7 +87,7 @@ fn replica(
         "RegionName": member.region,
         "ReplicaArn": arn.to_string(),
         "ReplicaStatus": status(member),
-        "ReplicaStatusDescription": (member.state == MemberState::Failed).then_some("The region has another table of this name."),
+        "ReplicaStatusDescription": (member.state == ReplicaLifecycle::Failed).then_some("The region has another table of this name."),
         "KMSMasterKeyId": overrides.key,
         "ReplicaTableClassSummary": overrides.class.map(|class| json!({ "TableClass": class_name(class) })),
         "GlobalSecondaryIndexes": (!indexes.is_empty()).then_some(indexes),
@@ -95,7 +95,7 @@ fn replica(
     with_reads(view, overrides.reads)
 }
 
-fn with_reads(mut view: Value, reads: Reads) -> Value {
+fn with_reads(mut view: Value, reads: ReadThroughputOverrides) -> Value {
     view["ProvisionedThroughputOverride"] = reads
         .provisioned
         .map(|units| json!({ "ReadCapacityUnits": units }))

@@ -3,12 +3,12 @@
 
 use serde_json::{Value, json};
 
-use crate::api::constraints::Fields;
+use crate::api::constraints::JsonFields;
 use crate::api::error::ApiError;
 
 pub(in crate::api::tables) fn answer_legacy(
     operation: &str,
-    fields: &Fields<'_>,
+    fields: &JsonFields<'_>,
 ) -> Result<Value, ApiError> {
     match operation {
         "ListGlobalTables" => Ok(json!({ "GlobalTables": [] })),

@@ -8,4 +8,4 @@ mod request;
 pub(super) use change::{check_deletion, check_settings, update};
 pub(super) use describe::describe;
 pub(super) use legacy::answer_legacy;
-pub(super) use request::ReplicaRequest;
+pub(super) use request::ReplicaUpdatesRequest;

@@ -4,41 +4,41 @@ use std::collections::BTreeSet;
 
 use quorate_base::RegionName;
 
-use crate::api::constraints::{Fields, check, required};
+use crate::api::constraints::{JsonFields, check, required};
 use crate::api::error::ApiError;
-use crate::api::tables::rules::table_class;
-use crate::model::{Overrides, Reads};
+use crate::api::tables::validation::table_class;
+use crate::model::{ReadThroughputOverrides, ReplicaOverrides};
 
 const KEY_LENGTH_MAX: usize = 2_048;
 /// The most replica actions in one `UpdateTable` request. It exceeds the number of AWS's regions.
 const ACTIONS_MAX: usize = 100;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verb {
+pub(super) enum ReplicaUpdateKind {
     Create,
     Update,
     Delete,
     Disassociate,
 }
 
-pub(super) struct Action {
-    pub(super) verb: Verb,
+pub(super) struct ReplicaUpdateAction {
+    pub(super) verb: ReplicaUpdateKind,
     pub(super) region: RegionName,
     pub(super) is_witness: bool,
-    pub(super) overrides: Overrides,
+    pub(super) overrides: ReplicaOverrides,
 }
 
-pub(in crate::api::tables) struct ReplicaRequest {
-    pub(super) actions: Vec<Action>,
+pub(in crate::api::tables) struct ReplicaUpdatesRequest {
+    pub(super) actions: Vec<ReplicaUpdateAction>,
     /// Whether the request's `MultiRegionConsistency` is strong; none if it is absent.
     pub(super) is_strong: Option<bool>,
 }
 
-impl ReplicaRequest {
+impl ReplicaUpdatesRequest {
     /// Parses the replica parameters; none if the request has none.
     pub(in crate::api::tables) fn read(
-        fields: &Fields<'_>,
-    ) -> Result<Option<ReplicaRequest>, ApiError> {
+        fields: &JsonFields<'_>,
+    ) -> Result<Option<ReplicaUpdatesRequest>, ApiError> {
         let is_strong = fields
             .choice("MultiRegionConsistency", &["EVENTUAL", "STRONG"])?
             .map(|mode| mode == "STRONG");
@@ -57,14 +57,14 @@ impl ReplicaRequest {
                 )));
             }
             for update in list.iter().flatten() {
-                actions.push(Action::read(update, is_witness)?);
+                actions.push(ReplicaUpdateAction::read(update, is_witness)?);
             }
         }
         Ok((is_strong.is_some() || !actions.is_empty())
-            .then_some(ReplicaRequest { actions, is_strong }))
+            .then_some(ReplicaUpdatesRequest { actions, is_strong }))
     }
 
-    pub(super) fn count(&self, verb: Verb) -> usize {
+    pub(super) fn count(&self, verb: ReplicaUpdateKind) -> usize {
         self.actions
             .iter()
             .filter(|action| action.verb == verb)
@@ -72,13 +72,13 @@ impl ReplicaRequest {
     }
 
     pub(super) fn check(&self, own: &RegionName) -> Result<(), ApiError> {
-        if self.is_strong.is_some() && self.count(Verb::Create) == 0 {
+        if self.is_strong.is_some() && self.count(ReplicaUpdateKind::Create) == 0 {
             return Err(ApiError::invalid(
                 "MultiRegionConsistency can only be specified when replicas are created",
             ));
         }
         let mut regions = BTreeSet::new();
-        for Action {
+        for ReplicaUpdateAction {
             verb,
             region,
             overrides,
@@ -89,15 +89,17 @@ impl ReplicaRequest {
                 _ if !regions.insert(region) => {
                     "Cannot target multiple actions at the same region in one request"
                 }
-                Verb::Create | Verb::Delete if region == own => {
+                ReplicaUpdateKind::Create | ReplicaUpdateKind::Delete if region == own => {
                     "Cannot add or delete the local region through ReplicaUpdates. Use CreateTable, DeleteTable, or \
                      UpdateTable as required."
                 }
-                Verb::Update if *overrides == Overrides::default() => {
+                ReplicaUpdateKind::Update if *overrides == ReplicaOverrides::default() => {
                     "There are no actions specified in the Replica Update Action of the request."
                 }
-                Verb::Disassociate if region != own => "Only the local region can be disassociated",
-                Verb::Disassociate if self.actions.len() > 1 => {
+                ReplicaUpdateKind::Disassociate if region != own => {
+                    "Only the local region can be disassociated"
+                }
+                ReplicaUpdateKind::Disassociate if self.actions.len() > 1 => {
                     "Disassociate must be the only operation in the request"
                 }
                 _ => continue,
@@ -108,13 +110,13 @@ impl ReplicaRequest {
     }
 }
 
-impl Action {
-    fn read(update: &Fields<'_>, is_witness: bool) -> Result<Action, ApiError> {
+impl ReplicaUpdateAction {
+    fn read(update: &JsonFields<'_>, is_witness: bool) -> Result<ReplicaUpdateAction, ApiError> {
         let verbs = [
-            ("Create", Verb::Create),
-            ("Delete", Verb::Delete),
-            ("Update", Verb::Update),
-            ("Disassociate", Verb::Disassociate),
+            ("Create", ReplicaUpdateKind::Create),
+            ("Delete", ReplicaUpdateKind::Delete),
+            ("Update", ReplicaUpdateKind::Update),
+            ("Disassociate", ReplicaUpdateKind::Disassociate),
         ];
         let mut given = Vec::new();
         for (name, verb) in &verbs[..if is_witness { 2 } else { verbs.len() }] {
@@ -130,14 +132,15 @@ impl Action {
             ));
         };
         let region = fields.text("RegionName")?;
-        if *verb == Verb::Disassociate {
+        if *verb == ReplicaUpdateKind::Disassociate {
             required(
                 "DisassociationMode",
                 fields.choice("DisassociationMode", &["WAIT_FOR_REPLICATION"])?,
             )?;
         }
-        let has_overrides = !is_witness && matches!(verb, Verb::Create | Verb::Update);
-        Ok(Action {
+        let has_overrides =
+            !is_witness && matches!(verb, ReplicaUpdateKind::Create | ReplicaUpdateKind::Update);
+        Ok(ReplicaUpdateAction {
             verb: *verb,
             region: region
                 .parse()
@@ -146,19 +149,19 @@ impl Action {
             overrides: if has_overrides {
                 read_overrides(fields)?
             } else {
-                Overrides::default()
+                ReplicaOverrides::default()
             },
         })
     }
 }
 
-fn read_overrides(fields: &Fields<'_>) -> Result<Overrides, ApiError> {
+fn read_overrides(fields: &JsonFields<'_>) -> Result<ReplicaOverrides, ApiError> {
     let indexes = fields.structures("GlobalSecondaryIndexes", "ReplicaGlobalSecondaryIndex")?;
     let indexes = indexes
         .iter()
         .flatten()
         .map(|index| Ok((index.text("IndexName")?.to_owned(), read_reads(index)?)));
-    Ok(Overrides {
+    Ok(ReplicaOverrides {
         class: fields
             .string("TableClassOverride")?
             .map(table_class)
@@ -169,7 +172,7 @@ fn read_overrides(fields: &Fields<'_>) -> Result<Overrides, ApiError> {
     })
 }
 
-fn read_reads(fields: &Fields<'_>) -> Result<Reads, ApiError> {
+fn read_reads(fields: &JsonFields<'_>) -> Result<ReadThroughputOverrides, ApiError> {
     let units = |shape: &str, name: &str| {
         let units = fields
             .structure(shape, shape)?
@@ -180,7 +183,7 @@ fn read_reads(fields: &Fields<'_>) -> Result<Reads, ApiError> {
         }
         Ok::<_, ApiError>(units)
     };
-    Ok(Reads {
+    Ok(ReadThroughputOverrides {
         provisioned: units("ProvisionedThroughputOverride", "ReadCapacityUnits")?,
         on_demand_max: units("OnDemandThroughputOverride", "MaxReadRequestUnits")?,
     })

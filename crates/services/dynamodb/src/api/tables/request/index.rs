@@ -1,57 +1,59 @@
 //! Parses and validates the index definitions in requests.
 
-use crate::api::constraints::{Fields, Place, Violations};
+use crate::api::constraints::{ConstraintViolations, JsonFields, ParameterPath};
 use crate::api::error::ApiError;
-use crate::api::tables::request::keys::{KeyRequest, check_keys, read_keys};
+use crate::api::tables::request::keys::{KeySchemaElementRequest, check_keys, read_keys};
 use crate::api::tables::request::projection::ProjectionRequest;
-use crate::api::tables::request::units::Units;
+use crate::api::tables::request::throughput::ThroughputRequest;
 
 const NAME_LENGTH_MIN: usize = 3;
 const NAME_LENGTH_MAX: usize = 255;
 
 /// A `LocalSecondaryIndex`, a `GlobalSecondaryIndex` or the creation of one.
 #[derive(Debug, Clone)]
-pub(in crate::api::tables) struct IndexRequest<'j> {
+pub(in crate::api::tables) struct IndexDefinitionRequest<'j> {
     pub(in crate::api::tables) name: Option<&'j str>,
-    pub(in crate::api::tables) keys: Option<Vec<KeyRequest<'j>>>,
+    pub(in crate::api::tables) keys: Option<Vec<KeySchemaElementRequest<'j>>>,
     pub(in crate::api::tables) projection: Option<ProjectionRequest<'j>>,
-    pub(in crate::api::tables) provisioned: Option<Units>,
-    pub(in crate::api::tables) on_demand: Option<Units>,
-    pub(in crate::api::tables) warm: Option<Units>,
+    pub(in crate::api::tables) provisioned: Option<ThroughputRequest>,
+    pub(in crate::api::tables) on_demand: Option<ThroughputRequest>,
+    pub(in crate::api::tables) warm: Option<ThroughputRequest>,
 }
 
-impl<'j> IndexRequest<'j> {
+impl<'j> IndexDefinitionRequest<'j> {
     /// Parses one index definition. An LSI has no throughput of its own; fields that do not apply are absent.
-    pub(in crate::api::tables) fn read(fields: &Fields<'j>) -> Result<IndexRequest<'j>, ApiError> {
-        Ok(IndexRequest {
+    pub(in crate::api::tables) fn read(
+        fields: &JsonFields<'j>,
+    ) -> Result<IndexDefinitionRequest<'j>, ApiError> {
+        Ok(IndexDefinitionRequest {
             name: fields.string("IndexName")?,
             keys: read_keys(fields)?,
             projection: ProjectionRequest::read(fields)?,
-            provisioned: Units::provisioned(fields)?,
-            on_demand: Units::on_demand(fields)?,
-            warm: Units::warm(fields)?,
+            provisioned: ThroughputRequest::provisioned(fields)?,
+            on_demand: ThroughputRequest::on_demand(fields)?,
+            warm: ThroughputRequest::warm(fields)?,
         })
     }
 
     /// Reads a list of indexes.
     pub(in crate::api::tables) fn read_list(
-        fields: &Fields<'j>,
+        fields: &JsonFields<'j>,
         name: &str,
         shape: &str,
-    ) -> Result<Option<Vec<IndexRequest<'j>>>, ApiError> {
+    ) -> Result<Option<Vec<IndexDefinitionRequest<'j>>>, ApiError> {
         let Some(list) = fields.structures(name, shape)? else {
             return Ok(None);
         };
-        let read: Result<_, _> = list.iter().map(IndexRequest::read).collect();
+        let read: Result<_, _> = list.iter().map(IndexDefinitionRequest::read).collect();
         read.map(Some)
     }
 
     /// Validates the index definition against AWS's API model.
     pub(in crate::api::tables) fn check(
         &self,
-        here: &Place<'_>,
+        here: &ParameterPath<'_>,
         keys_max: usize,
-        violations: &mut Violations,
+        violations: &mut ConstraintViolations,
     ) {
         check_index_name(&here.member("IndexName"), self.name, violations);
         let keys = here.member("KeySchema");
@@ -61,17 +63,17 @@ impl<'j> IndexRequest<'j> {
         if let Some(request) = &self.projection {
             request.check(&projection, violations);
         }
-        Units::check_provisioned(self.provisioned, Some(here), violations);
+        ThroughputRequest::check_provisioned(self.provisioned, Some(here), violations);
     }
 
     /// Validates a list of index definitions against AWS's API model.
     pub(in crate::api::tables) fn check_list(
         name: &str,
-        list: Option<&Vec<IndexRequest<'j>>>,
+        list: Option<&Vec<IndexDefinitionRequest<'j>>>,
         keys_max: usize,
-        violations: &mut Violations,
+        violations: &mut ConstraintViolations,
     ) {
-        let place = Place::of(name);
+        let place = ParameterPath::of(name);
         for (index, request) in list.into_iter().flatten().enumerate() {
             request.check(&place.element(index), keys_max, violations);
         }
@@ -80,9 +82,9 @@ impl<'j> IndexRequest<'j> {
 
 /// Validates an index's name against AWS's API model.
 pub(in crate::api::tables) fn check_index_name(
-    place: &Place<'_>,
+    place: &ParameterPath<'_>,
     name: Option<&str>,
-    violations: &mut Violations,
+    violations: &mut ConstraintViolations,
 ) {
     violations.required(place, name.as_ref());
     if let Some(name) = name {

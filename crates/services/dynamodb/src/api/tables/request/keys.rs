@@ -2,7 +2,7 @@
 
 use quorate_dynamo_lang::ScalarType;
 
-use crate::api::constraints::{Fields, Place, Violations};
+use crate::api::constraints::{ConstraintViolations, JsonFields, ParameterPath};
 use crate::api::error::ApiError;
 use crate::model::{AttributeDefinition, KeyElement, KeyRole};
 
@@ -12,12 +12,12 @@ const ROLES: [&str; 2] = ["HASH", "RANGE"];
 
 /// One element of a table request's `AttributeDefinitions`, before validation.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::api::tables) struct AttributeRequest<'j> {
+pub(in crate::api::tables) struct AttributeDefinitionRequest<'j> {
     name: Option<&'j str>,
     kind: Option<&'j str>,
 }
 
-impl AttributeRequest<'_> {
+impl AttributeDefinitionRequest<'_> {
     /// The attribute definition. Call it only after the request was validated against AWS's API model.
     pub(in crate::api::tables) fn definition(&self) -> AttributeDefinition {
         AttributeDefinition {
@@ -33,12 +33,12 @@ impl AttributeRequest<'_> {
 
 /// One element of a `KeySchema`.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::api::tables) struct KeyRequest<'j> {
+pub(in crate::api::tables) struct KeySchemaElementRequest<'j> {
     name: Option<&'j str>,
     role: Option<&'j str>,
 }
 
-impl KeyRequest<'_> {
+impl KeySchemaElementRequest<'_> {
     /// The key schema element. Call it only after the request was validated against AWS's API model.
     pub(in crate::api::tables) fn element(&self) -> KeyElement {
         KeyElement {
@@ -59,13 +59,13 @@ impl KeyRequest<'_> {
 
 /// Reads `AttributeDefinitions`.
 pub(in crate::api::tables) fn read_attributes<'j>(
-    fields: &Fields<'j>,
-) -> Result<Option<Vec<AttributeRequest<'j>>>, ApiError> {
+    fields: &JsonFields<'j>,
+) -> Result<Option<Vec<AttributeDefinitionRequest<'j>>>, ApiError> {
     let Some(list) = fields.structures("AttributeDefinitions", "AttributeDefinition")? else {
         return Ok(None);
     };
-    let one = |fields: &Fields<'j>| {
-        Ok(AttributeRequest {
+    let one = |fields: &JsonFields<'j>| {
+        Ok(AttributeDefinitionRequest {
             name: fields.string("AttributeName")?,
             kind: fields.string("AttributeType")?,
         })
@@ -75,10 +75,10 @@ pub(in crate::api::tables) fn read_attributes<'j>(
 
 /// Validates `AttributeDefinitions` against AWS's API model.
 pub(in crate::api::tables) fn check_attributes(
-    attributes: &[AttributeRequest<'_>],
-    violations: &mut Violations,
+    attributes: &[AttributeDefinitionRequest<'_>],
+    violations: &mut ConstraintViolations,
 ) {
-    let list = Place::of("AttributeDefinitions");
+    let list = ParameterPath::of("AttributeDefinitions");
     for (index, attribute) in attributes.iter().enumerate() {
         let here = list.element(index);
         check_attribute_name(&here.member("AttributeName"), attribute.name, violations);
@@ -92,13 +92,13 @@ pub(in crate::api::tables) fn check_attributes(
 
 /// Reads a `KeySchema`.
 pub(in crate::api::tables) fn read_keys<'j>(
-    fields: &Fields<'j>,
-) -> Result<Option<Vec<KeyRequest<'j>>>, ApiError> {
+    fields: &JsonFields<'j>,
+) -> Result<Option<Vec<KeySchemaElementRequest<'j>>>, ApiError> {
     let Some(list) = fields.structures("KeySchema", "KeySchemaElement")? else {
         return Ok(None);
     };
-    let one = |fields: &Fields<'j>| {
-        Ok(KeyRequest {
+    let one = |fields: &JsonFields<'j>| {
+        Ok(KeySchemaElementRequest {
             name: fields.string("AttributeName")?,
             role: fields.string("KeyType")?,
         })
@@ -108,17 +108,17 @@ pub(in crate::api::tables) fn read_keys<'j>(
 
 /// Validates a `KeySchema` of up to `count_max` elements against AWS's API model.
 pub(in crate::api::tables) fn check_keys(
-    list: &Place<'_>,
-    keys: Option<&Vec<KeyRequest<'_>>>,
+    list: &ParameterPath<'_>,
+    keys: Option<&Vec<KeySchemaElementRequest<'_>>>,
     count_max: usize,
-    violations: &mut Violations,
+    violations: &mut ConstraintViolations,
 ) {
     let Some(keys) = keys else {
         violations.required(list, keys);
         return;
     };
     violations.size(list, keys.len(), 1, count_max, || {
-        let all: Vec<String> = keys.iter().map(KeyRequest::display).collect();
+        let all: Vec<String> = keys.iter().map(KeySchemaElementRequest::display).collect();
         format!("[{}]", all.join(", "))
     });
     for (index, key) in keys.iter().enumerate() {
@@ -132,7 +132,11 @@ pub(in crate::api::tables) fn check_keys(
     }
 }
 
-fn check_attribute_name(place: &Place<'_>, name: Option<&str>, violations: &mut Violations) {
+fn check_attribute_name(
+    place: &ParameterPath<'_>,
+    name: Option<&str>,
+    violations: &mut ConstraintViolations,
+) {
     violations.required(place, name.as_ref());
     if let Some(name) = name {
         violations.length(place, name, 1, NAME_LENGTH_MAX);

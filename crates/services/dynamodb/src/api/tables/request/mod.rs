@@ -6,12 +6,15 @@ mod index;
 mod keys;
 mod projection;
 mod settings;
-mod units;
+mod throughput;
 
-pub(super) use index::{IndexRequest, check_index_name};
+pub(super) use index::{IndexDefinitionRequest, check_index_name};
 pub(super) use keys::{
-    AttributeRequest, KeyRequest, check_attributes, check_keys, read_attributes, read_keys,
+    AttributeDefinitionRequest, KeySchemaElementRequest, check_attributes, check_keys,
+    read_attributes, read_keys,
 };
 pub(super) use projection::ProjectionRequest;
-pub(super) use settings::{SseRequest, StreamRequest, TagRequest, check_billing, read_tags};
-pub(super) use units::Units;
+pub(super) use settings::{
+    SseRequest, StreamSpecificationRequest, TagRequest, check_billing, read_tags,
+};
+pub(super) use throughput::ThroughputRequest;

@@ -1,6 +1,6 @@
 //! An index's requested projection.
 
-use crate::api::constraints::{Fields, Place, Violations};
+use crate::api::constraints::{ConstraintViolations, JsonFields, ParameterPath};
 use crate::api::error::ApiError;
 
 const KINDS: [&str; 3] = ["ALL", "INCLUDE", "KEYS_ONLY"];
@@ -16,7 +16,7 @@ pub(in crate::api::tables) struct ProjectionRequest<'j> {
 }
 
 impl<'j> ProjectionRequest<'j> {
-    pub(super) fn read(fields: &Fields<'j>) -> Result<Option<ProjectionRequest<'j>>, ApiError> {
+    pub(super) fn read(fields: &JsonFields<'j>) -> Result<Option<ProjectionRequest<'j>>, ApiError> {
         let Some(fields) = fields.structure("Projection", "Projection")? else {
             return Ok(None);
         };
@@ -26,7 +26,7 @@ impl<'j> ProjectionRequest<'j> {
         }))
     }
 
-    pub(super) fn check(&self, here: &Place<'_>, violations: &mut Violations) {
+    pub(super) fn check(&self, here: &ParameterPath<'_>, violations: &mut ConstraintViolations) {
         if let Some(kind) = self.kind {
             violations.one_of(&here.member("ProjectionType"), kind, &KINDS);
         }

@@ -1,6 +1,6 @@
 //! Parses the billing, encryption, stream and tag parameters of DynamoDB's table requests.
 
-use crate::api::constraints::{Fields, Place, Violations};
+use crate::api::constraints::{ConstraintViolations, JsonFields, ParameterPath};
 use crate::api::error::ApiError;
 use crate::api::streams::VIEW_TYPES;
 
@@ -8,9 +8,12 @@ const BILLING_MODES: [&str; 2] = ["PROVISIONED", "PAY_PER_REQUEST"];
 const SSE_TYPES: [&str; 2] = ["AES256", "KMS"];
 
 /// Validates `BillingMode` against AWS's API model.
-pub(in crate::api::tables) fn check_billing(mode: Option<&str>, violations: &mut Violations) {
+pub(in crate::api::tables) fn check_billing(
+    mode: Option<&str>,
+    violations: &mut ConstraintViolations,
+) {
     if let Some(mode) = mode {
-        violations.one_of(&Place::of("BillingMode"), mode, &BILLING_MODES);
+        violations.one_of(&ParameterPath::of("BillingMode"), mode, &BILLING_MODES);
     }
 }
 
@@ -24,7 +27,7 @@ pub(in crate::api::tables) struct SseRequest<'j> {
 
 impl<'j> SseRequest<'j> {
     pub(in crate::api::tables) fn read(
-        fields: &Fields<'j>,
+        fields: &JsonFields<'j>,
         name: &str,
     ) -> Result<Option<SseRequest<'j>>, ApiError> {
         let Some(fields) = fields.structure(name, "SSESpecification")? else {
@@ -37,9 +40,12 @@ impl<'j> SseRequest<'j> {
         }))
     }
 
-    pub(in crate::api::tables) fn check(sse: Option<&SseRequest<'_>>, violations: &mut Violations) {
+    pub(in crate::api::tables) fn check(
+        sse: Option<&SseRequest<'_>>,
+        violations: &mut ConstraintViolations,
+    ) {
         if let Some(kind) = sse.and_then(|sse| sse.kind) {
-            let here = Place::of("SSESpecification");
+            let here = ParameterPath::of("SSESpecification");
             violations.one_of(&here.member("SSEType"), kind, &SSE_TYPES);
         }
     }
@@ -47,30 +53,30 @@ impl<'j> SseRequest<'j> {
 
 /// `StreamSpecification`.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::api::tables) struct StreamRequest<'j> {
+pub(in crate::api::tables) struct StreamSpecificationRequest<'j> {
     pub(in crate::api::tables) enabled: Option<bool>,
     pub(in crate::api::tables) view: Option<&'j str>,
 }
 
-impl<'j> StreamRequest<'j> {
+impl<'j> StreamSpecificationRequest<'j> {
     pub(in crate::api::tables) fn read(
-        fields: &Fields<'j>,
-    ) -> Result<Option<StreamRequest<'j>>, ApiError> {
+        fields: &JsonFields<'j>,
+    ) -> Result<Option<StreamSpecificationRequest<'j>>, ApiError> {
         let Some(fields) = fields.structure("StreamSpecification", "StreamSpecification")? else {
             return Ok(None);
         };
-        Ok(Some(StreamRequest {
+        Ok(Some(StreamSpecificationRequest {
             enabled: fields.boolean("StreamEnabled")?,
             view: fields.string("StreamViewType")?,
         }))
     }
 
     pub(in crate::api::tables) fn check(
-        stream: Option<&StreamRequest<'_>>,
-        violations: &mut Violations,
+        stream: Option<&StreamSpecificationRequest<'_>>,
+        violations: &mut ConstraintViolations,
     ) {
         let Some(stream) = stream else { return };
-        let here = Place::of("StreamSpecification");
+        let here = ParameterPath::of("StreamSpecification");
         violations.required(&here.member("StreamEnabled"), stream.enabled.as_ref());
         if let Some(view) = stream.view {
             violations.one_of(&here.member("StreamViewType"), view, &VIEW_TYPES);
@@ -87,12 +93,12 @@ pub(in crate::api::tables) struct TagRequest<'j> {
 
 /// Reads `Tags`.
 pub(in crate::api::tables) fn read_tags<'j>(
-    fields: &Fields<'j>,
+    fields: &JsonFields<'j>,
 ) -> Result<Option<Vec<TagRequest<'j>>>, ApiError> {
     let Some(list) = fields.structures("Tags", "Tag")? else {
         return Ok(None);
     };
-    let one = |fields: &Fields<'j>| {
+    let one = |fields: &JsonFields<'j>| {
         Ok(TagRequest {
             key: fields.string("Key")?,
             value: fields.string("Value")?,

@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::world::{World, attributes, index, keys, merge, simple};
+use super::fixture::{ApiFixture, attributes, index, keys, merge, simple};
 
 const INVALID: &str = "One or more parameter values were invalid: ";
 
 /// Asserts that each request is refused with its message. A leading `…` stands for the usual prefix of AWS's validation errors.
 async fn refused(cases: Vec<(Value, &str)>) {
-    let world = World::new();
+    let world = ApiFixture::new();
     for (body, expected) in cases {
         let expected = expected.replace('…', INVALID);
         assert_eq!(
@@ -124,7 +124,7 @@ async fn parameters_that_do_not_satisfy_the_model_are_reported_together() {
 
 #[tokio::test]
 async fn ten_violations_are_reported_at_most() {
-    let world = World::new();
+    let world = ApiFixture::new();
     let body = simple(json!({ "LocalSecondaryIndexes": [{}, {}, {}, {}, {}, {}] }));
     let message = world.invalid("CreateTable", body).await;
     assert!(message.starts_with("10 validation errors detected: "));

@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use super::world::{World, attributes, index, keys, simple};
+use super::fixture::{ApiFixture, attributes, index, keys, simple};
 
 #[tokio::test]
 async fn a_table_is_created_described_and_deleted() {
-    let world = World::new();
+    let world = ApiFixture::new();
     let body = simple(json!({}));
     let answer = world.ok("CreateTable", body.clone()).await;
     let table = &answer["TableDescription"];
@@ -51,7 +51,7 @@ async fn a_table_is_created_described_and_deleted() {
 
 #[tokio::test]
 async fn a_table_is_described_as_it_was_asked_for() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world
         .table(simple(json!({
             "AttributeDefinitions": attributes(&["z", "a", "b"]),
@@ -120,7 +120,7 @@ async fn a_table_is_described_as_it_was_asked_for() {
 
 #[tokio::test]
 async fn a_table_on_demand_shows_what_it_can_take() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world
         .table(simple(
             json!({ "OnDemandThroughput": { "MaxReadRequestUnits": 10 } }),
@@ -143,7 +143,7 @@ async fn a_table_on_demand_shows_what_it_can_take() {
 
 #[tokio::test]
 async fn a_protected_table_is_not_deleted() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world
         .table(simple(json!({ "DeletionProtectionEnabled": true })))
         .await;
@@ -157,7 +157,7 @@ async fn a_protected_table_is_not_deleted() {
 
 #[tokio::test]
 async fn tables_are_listed_in_pages_in_order() {
-    let world = World::new();
+    let world = ApiFixture::new();
     for name in ["ccc", "aaa", "Bbb", "bbb"] {
         world
             .ok("CreateTable", simple(json!({ "TableName": name })))
@@ -202,7 +202,7 @@ async fn tables_are_listed_in_pages_in_order() {
 
 #[tokio::test]
 async fn a_table_can_be_named_by_its_arn() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world.table(simple(json!({}))).await;
     let described = |arn: &str| json!({ "TableName": arn });
     let arn = "arn:aws:dynamodb:us-east-1:123456789012:table/orders";

@@ -1,9 +1,9 @@
 //! Table operations through the service, on a catalog in memory.
 
-mod bodies;
+mod arbitrary_bodies;
 mod create;
+mod fixture;
 mod lifecycle;
 mod resources;
 mod ttl;
 mod update;
-mod world;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::world::{World, merge, simple};
+use super::fixture::{ApiFixture, merge, simple};
 
 const ARN: &str = "arn:aws:dynamodb:us-east-1:123456789012:table/orders";
 
@@ -19,7 +19,7 @@ fn tags(from: u32, to: u32) -> Value {
 
 #[tokio::test]
 async fn all_tags_are_reported_at_once() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world.table(simple(json!({ "Tags": tags(0, 50) }))).await;
     assert_eq!(
         world.ok("ListTagsOfResource", on(json!({}))).await,
@@ -36,7 +36,7 @@ async fn all_tags_are_reported_at_once() {
 
 #[tokio::test]
 async fn what_belongs_to_another_account_is_denied() {
-    let world = World::new();
+    let world = ApiFixture::new();
     let arn = "arn:aws:dynamodb:us-east-1:000000000000:table/orders";
     for (operation, body) in [
         ("ListTagsOfResource", json!({ "ResourceArn": arn })),
@@ -62,7 +62,7 @@ async fn what_belongs_to_another_account_is_denied() {
 
 #[tokio::test]
 async fn tags_that_cannot_be_set_are_refused() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world.table(simple(json!({ "Tags": tags(0, 30) }))).await;
     for (operation, body, message) in [
         (
@@ -124,7 +124,7 @@ async fn tags_that_cannot_be_set_are_refused() {
 
 #[tokio::test]
 async fn a_policy_is_kept_with_its_revision() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world.table(simple(json!({}))).await;
     let missing = (
         String::from("PolicyNotFoundException"),
@@ -155,7 +155,7 @@ async fn a_policy_is_kept_with_its_revision() {
 
 #[tokio::test]
 async fn the_region_reports_its_limits_and_that_backups_need_an_archive() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world.table(simple(json!({}))).await;
     assert_eq!(
         world.ok("DescribeLimits", json!({})).await,

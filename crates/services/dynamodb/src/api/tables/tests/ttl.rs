@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::world::{World, simple};
+use super::fixture::{ApiFixture, simple};
 
 fn switch(attribute: &str, enabled: bool) -> Value {
     json!({
@@ -11,7 +11,7 @@ fn switch(attribute: &str, enabled: bool) -> Value {
     })
 }
 
-async fn status(world: &World) -> Value {
+async fn status(world: &ApiFixture) -> Value {
     let answer = world
         .ok("DescribeTimeToLive", json!({ "TableName": "orders" }))
         .await;
@@ -20,7 +20,7 @@ async fn status(world: &World) -> Value {
 
 #[tokio::test]
 async fn ttl_is_switched_on_and_off() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world.ok("CreateTable", simple(json!({}))).await;
     assert_eq!(
         world
@@ -69,7 +69,7 @@ async fn ttl_is_switched_on_and_off() {
 
 #[tokio::test]
 async fn specifications_that_are_not_whole_are_refused() {
-    let world = World::new();
+    let world = ApiFixture::new();
     let of = |specification: Value| json!({ "TableName": "abc", "TimeToLiveSpecification": specification });
     for (body, message) in [
         (

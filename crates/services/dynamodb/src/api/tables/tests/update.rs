@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::world::{World, attributes, index, merge, simple};
+use super::fixture::{ApiFixture, attributes, index, merge, simple};
 
 const INVALID: &str = "One or more parameter values were invalid: ";
 const BUSY: &str = "Attempt to change a resource which is still in use: ";
@@ -35,7 +35,7 @@ fn indexes(updates: Value) -> Value {
 }
 
 /// Each request is refused; `…` stands for AWS's usual beginning of a `ValidationException`.
-async fn refused(world: &World, cases: Vec<(Value, &str)>) {
+async fn refused(world: &ApiFixture, cases: Vec<(Value, &str)>) {
     for (body, expected) in cases {
         let expected = expected.replace('…', INVALID);
         let (code, message) = world.refused("UpdateTable", body.clone()).await;
@@ -45,7 +45,7 @@ async fn refused(world: &World, cases: Vec<(Value, &str)>) {
 
 #[tokio::test]
 async fn throughput_is_changed_and_noted() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world.table(provisioned(json!({}))).await;
     let change = |read, write| on(json!({ "ProvisionedThroughput": units(read, write) }));
     let answer = world.ok("UpdateTable", change(10, 5)).await;
@@ -99,7 +99,7 @@ async fn throughput_is_changed_and_noted() {
 
 #[tokio::test]
 async fn billing_is_switched_and_back() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world
         .table(provisioned(
             json!({ "GlobalSecondaryIndexes": [with_units("global", "a", 3, 3)] }),
@@ -196,7 +196,7 @@ fn delete(name: &str) -> Value {
 
 #[tokio::test]
 async fn an_index_is_added() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world.table(simple(json!({}))).await;
     let answer = world
         .ok(
@@ -240,7 +240,7 @@ async fn an_index_is_added() {
 
 #[tokio::test]
 async fn an_index_that_is_there_can_be_removed_and_not_added_again() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world.table(simple(json!({}))).await;
     world.ok("UpdateTable", create("global", "b", &["b"])).await;
     world.settle().await;
@@ -286,11 +286,11 @@ async fn an_index_that_is_there_can_be_removed_and_not_added_again() {
 
 #[tokio::test]
 async fn throughput_of_indexes() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world
         .table(provisioned(json!({
             "AttributeDefinitions": attributes(&["a", "b"]),
-            "KeySchema": super::world::keys("a|b"),
+            "KeySchema": super::fixture::keys("a|b"),
             "LocalSecondaryIndexes": [index("local", "a|b")],
             "GlobalSecondaryIndexes": [with_units("global", "b", 3, 3)],
         })))
@@ -353,7 +353,7 @@ async fn throughput_of_indexes() {
 
 #[tokio::test]
 async fn one_change_at_a_time() {
-    let world = World::new();
+    let world = ApiFixture::new();
     let nothing = "At least one of ProvisionedThroughput, BillingMode, UpdateStreamEnabled, \
         GlobalSecondaryIndexUpdates, SSESpecification, ReplicaUpdates, MultiAccountReplicaReady, \
         ReplicaTransitRoleArn, MultiRegionConsistency, DeletionProtectionEnabled, OnDemandThroughput, WarmThroughput or \
@@ -428,7 +428,7 @@ async fn one_change_at_a_time() {
 
 #[tokio::test]
 async fn settings_are_changed() {
-    let world = World::new();
+    let world = ApiFixture::new();
     world.table(simple(json!({}))).await;
     refused(&world, vec![
         (

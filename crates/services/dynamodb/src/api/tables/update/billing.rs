@@ -4,16 +4,16 @@ use quorate_base::UnixMillis;
 
 use crate::api::error::ApiError;
 use crate::api::tables::describe::{decreases_today, warm_units};
-use crate::api::tables::request::Units;
-use crate::api::tables::rules::{Owner, bounds, on_demand, warm};
-use crate::api::tables::update::{Change, busy};
+use crate::api::tables::request::ThroughputRequest;
+use crate::api::tables::update::{TableUpdate, busy};
+use crate::api::tables::validation::{ThroughputOwner, bounds, on_demand, warm};
 use crate::model::{Billing, IndexStatus, TableRecord, Throughput};
 
 /// Throughput can be lowered this many times a day, and after that once an hour.
 const DECREASES_FREE: u32 = 4;
 const HOUR_MS: u64 = 60 * 60 * 1000;
 
-impl Change<'_> {
+impl TableUpdate<'_> {
     /// Changes the billing mode and the table's own throughput. The index throughput that a new billing mode requires is checked
     /// here, but applied later with the other index changes.
     pub(super) fn change_billing(&self, record: &mut TableRecord) -> Result<(), ApiError> {
@@ -43,17 +43,32 @@ impl Change<'_> {
             (Billing::Provisioned, Billing::PayPerRequest) => self.to_on_demand(record),
             _ => {
                 if let Some(units) = request.provisioned {
-                    set_provisioned(Owner::Table, units, &mut record.throughput, self.now)?;
+                    set_provisioned(
+                        ThroughputOwner::Table,
+                        units,
+                        &mut record.throughput,
+                        self.now,
+                    )?;
                     busy(record);
                 }
             }
         }
         if let Some(units) = request.on_demand {
-            on_demand(Owner::Table, billing, units, &mut record.throughput)?;
+            on_demand(
+                ThroughputOwner::Table,
+                billing,
+                units,
+                &mut record.throughput,
+            )?;
         }
         if let Some(units) = request.warm {
             let current = warm_units(billing, &record.throughput);
-            warm(Owner::Table, units, current, &mut record.throughput)?;
+            warm(
+                ThroughputOwner::Table,
+                units,
+                current,
+                &mut record.throughput,
+            )?;
         }
         Ok(())
     }
@@ -78,7 +93,7 @@ impl Change<'_> {
         }
         record.billing = Billing::Provisioned;
         if let Some(units) = self.request.provisioned {
-            let (read, write) = bounds(Owner::Table, units)?;
+            let (read, write) = bounds(ThroughputOwner::Table, units)?;
             record.throughput.read = read;
             record.throughput.write = write;
         }
@@ -119,8 +134,8 @@ fn keep_warm(throughput: &mut Throughput) {
 
 /// Changes provisioned throughput and notes when.
 pub(super) fn set_provisioned(
-    owner: Owner<'_>,
-    units: Units,
+    owner: ThroughputOwner<'_>,
+    units: ThroughputRequest,
     throughput: &mut Throughput,
     now: UnixMillis,
 ) -> Result<(), ApiError> {
@@ -148,12 +163,12 @@ pub(super) fn set_provisioned(
     Ok(())
 }
 
-fn unchanged(owner: Owner<'_>, throughput: &Throughput) -> ApiError {
+fn unchanged(owner: ThroughputOwner<'_>, throughput: &Throughput) -> ApiError {
     let Throughput { read, write, .. } = throughput;
     // AWS's error message calls a GSI "the index" the first time, and "index" afterwards.
     let (which, whose) = match owner {
-        Owner::Table => (String::from("the table"), String::from("the table")),
-        Owner::Index(name) => (format!("the index {name}"), format!("index {name}")),
+        ThroughputOwner::Table => (String::from("the table"), String::from("the table")),
+        ThroughputOwner::Index(name) => (format!("the index {name}"), format!("index {name}")),
     };
     ApiError::validation(format!(
         "The provisioned throughput for {which} will not change. The requested value equals the current value. Current \

@@ -4,21 +4,24 @@ use quorate_dynamo_lang::ScalarType;
 
 use crate::api::error::ApiError;
 use crate::api::tables::describe::warm_units;
-use crate::api::tables::request::{IndexRequest, KeyRequest, Units};
-use crate::api::tables::rules::{
-    GLOBAL_MAX, Owner, Unfinished, attributes, bounds, keys_are_defined, on_demand, one_global,
-    projected, warm,
+use crate::api::tables::request::{
+    IndexDefinitionRequest, KeySchemaElementRequest, ThroughputRequest,
 };
 use crate::api::tables::update::billing::set_provisioned;
-use crate::api::tables::update::{Change, busy};
+use crate::api::tables::update::{TableUpdate, busy};
+use crate::api::tables::validation::{
+    GLOBAL_MAX, TableDraft, ThroughputOwner, attributes, bounds, keys_are_defined, on_demand,
+    one_global, projected, warm,
+};
 use crate::model::{
-    AttributeDefinition, Billing, IndexFill, IndexNumber, IndexStatus, KeyElement, TableRecord,
+    AttributeDefinition, Billing, IndexBackfillMethod, IndexNumber, IndexStatus, KeyElement,
+    TableRecord,
 };
 
 /// The largest number of units that AWS accepts for an index.
 const UNITS_MAX: i64 = 1_000_000_000_000;
 
-impl Change<'_> {
+impl TableUpdate<'_> {
     /// Applies each requested GSI creation, update or deletion to the record.
     pub(super) fn change_indexes(&self, record: &mut TableRecord) -> Result<(), ApiError> {
         let switched = self.request.billing.is_some();
@@ -38,12 +41,12 @@ impl Change<'_> {
 
     fn change_index(
         &self,
-        request: &IndexRequest<'_>,
+        request: &IndexDefinitionRequest<'_>,
         switched: bool,
         record: &mut TableRecord,
     ) -> Result<(), ApiError> {
         let name = request.name.unwrap_or_default();
-        let huge = |units: Units| {
+        let huge = |units: ThroughputRequest| {
             let mut both = [units.read, units.write].into_iter().flatten();
             both.any(|value| value > UNITS_MAX)
         };
@@ -67,19 +70,19 @@ impl Change<'_> {
             // `set_provisioned` refuses a GSI throughput that equals the current one. After a switch to provisioned billing the GSI
             // has no throughput yet, so the next match arm skips that check.
             (Billing::Provisioned, Some(units)) if !switched || throughput.read > 0 => {
-                set_provisioned(Owner::Index(name), units, throughput, self.now)?;
+                set_provisioned(ThroughputOwner::Index(name), units, throughput, self.now)?;
             }
             (Billing::Provisioned, Some(units)) => {
-                (throughput.read, throughput.write) = bounds(Owner::Index(name), units)?;
+                (throughput.read, throughput.write) = bounds(ThroughputOwner::Index(name), units)?;
             }
             (_, None) => {}
         }
         if let Some(units) = request.on_demand {
-            on_demand(Owner::Index(name), billing, units, throughput)?;
+            on_demand(ThroughputOwner::Index(name), billing, units, throughput)?;
         }
         if let Some(units) = request.warm {
             let current = warm_units(billing, throughput);
-            warm(Owner::Index(name), units, current, throughput)?;
+            warm(ThroughputOwner::Index(name), units, current, throughput)?;
         }
         index.status = IndexStatus::Updating;
         Ok(())
@@ -87,7 +90,7 @@ impl Change<'_> {
 
     fn create_index(
         &self,
-        request: &IndexRequest<'_>,
+        request: &IndexDefinitionRequest<'_>,
         record: &mut TableRecord,
     ) -> Result<(), ApiError> {
         let name = request.name.unwrap_or_default();
@@ -102,7 +105,7 @@ impl Change<'_> {
             .keys
             .iter()
             .flatten()
-            .map(KeyRequest::element)
+            .map(KeySchemaElementRequest::element)
             .collect();
         keys_are_defined(&keys, &given)?;
         if record.global_indexes.len() >= GLOBAL_MAX {
@@ -114,7 +117,7 @@ impl Change<'_> {
             ));
         }
         throughput_fits(name, record.billing, request.provisioned)?;
-        let unfinished = Unfinished {
+        let unfinished = TableDraft {
             attributes: &given,
             keys: &record.keys,
             billing: record.billing,
@@ -126,7 +129,7 @@ impl Change<'_> {
             )
         })?);
         let mut index = one_global(unfinished, request, number)?;
-        index.fill = IndexFill::AwaitsSeeds;
+        index.fill = IndexBackfillMethod::AwaitsSeeds;
         define(&keys, &given, record)?;
         record.last_index = number;
         record.global_indexes.push(index);
@@ -188,7 +191,7 @@ impl Change<'_> {
 fn throughput_fits(
     name: &str,
     billing: Billing,
-    provisioned: Option<Units>,
+    provisioned: Option<ThroughputRequest>,
 ) -> Result<(), ApiError> {
     match (billing, provisioned) {
         (Billing::Provisioned, None) => Err(ApiError::invalid(format_args!(

@@ -3,32 +3,35 @@
 //! A request is first checked for consistency (`combination`), then against the table: its state, billing and throughput, and
 //! indexes. All of it is pure. The result is the desired record, which the controller then acts on.
 
-mod answer;
+mod allowed_combinations;
 mod billing;
-mod combination;
 mod index;
 mod request;
+mod response;
 mod settings;
-mod state;
+mod status_checks;
 
 use quorate_base::UnixMillis;
 use quorate_control::{Txn, retry};
 use serde_json::{Value, json};
 
-use crate::api::constraints::{Body, table_of};
-use crate::api::context::{Attempt, Context};
+use crate::api::constraints::{JsonRequestBody, table_of};
+use crate::api::context::{CatalogUpdateError, RequestContext};
 use crate::api::error::ApiError;
 use crate::api::tables::describe::table_description;
 use crate::api::tables::replicas;
-use crate::api::tables::settle::settled;
-use crate::api::tables::update::request::Request;
+use crate::api::tables::test_mode_wait::settled;
+use crate::api::tables::update::request::UpdateTableRequest;
 use crate::model::{TableRecord, TableStatus};
 
 /// `UpdateTable`.
-pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Value, ApiError> {
-    let request = Request::read(&body.fields())?;
+pub(super) async fn update(
+    context: &RequestContext<'_>,
+    body: &JsonRequestBody<'_>,
+) -> Result<Value, ApiError> {
+    let request = UpdateTableRequest::read(&body.fields())?;
     request.check()?;
-    combination::check(&request)?;
+    allowed_combinations::check(&request)?;
     body.fields().all_known()?;
     let name = table_of(context, request.table_name.unwrap_or_default())?;
     if let Some(requested) = &request.replicas {
@@ -37,7 +40,7 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
     }
     let record = retry(|| async {
         let read = context.table(name).await?;
-        let change = Change {
+        let change = TableUpdate {
             context,
             name,
             request: &request,
@@ -48,7 +51,7 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
             let txn = Txn::new().replace(&read, &record);
             context.catalog().commit(txn).await?;
         }
-        Ok::<_, Attempt>(answer::answered(record, &read.record))
+        Ok::<_, CatalogUpdateError>(response::answered(record, &read.record))
     })
     .await?;
     if request.stream.is_some() {
@@ -61,14 +64,14 @@ pub(super) async fn update(context: &Context<'_>, body: &Body<'_>) -> Result<Val
 }
 
 /// An `UpdateTable` request, with the context needed to apply it to the table's catalog record.
-struct Change<'a> {
-    context: &'a Context<'a>,
+struct TableUpdate<'a> {
+    context: &'a RequestContext<'a>,
     name: &'a str,
-    request: &'a Request<'a>,
+    request: &'a UpdateTableRequest<'a>,
     now: UnixMillis,
 }
 
-impl Change<'_> {
+impl TableUpdate<'_> {
     /// Validates the `UpdateTable` request against the table, and returns the table's updated record.
     fn apply(&self, table: &TableRecord) -> Result<TableRecord, ApiError> {
         self.check_state(table)?;

@@ -1,11 +1,13 @@
 //! Parsing of `UpdateTable` requests.
 
-use crate::api::constraints::{Fields, Place, Violations, check_table_name, required_table_name};
+use crate::api::constraints::{
+    ConstraintViolations, JsonFields, ParameterPath, check_table_name, required_table_name,
+};
 use crate::api::error::ApiError;
-use crate::api::tables::replicas::ReplicaRequest;
+use crate::api::tables::replicas::ReplicaUpdatesRequest;
 use crate::api::tables::request::{
-    AttributeRequest, IndexRequest, SseRequest, StreamRequest, Units, check_attributes,
-    check_billing, check_index_name, read_attributes,
+    AttributeDefinitionRequest, IndexDefinitionRequest, SseRequest, StreamSpecificationRequest,
+    ThroughputRequest, check_attributes, check_billing, check_index_name, read_attributes,
 };
 
 /// The most elements parsed in a GSI's key schema. Four partition and four sort keys are valid; the excess allows a precise
@@ -13,19 +15,19 @@ use crate::api::tables::request::{
 const KEYS_MAX: usize = 16;
 
 /// An `UpdateTable` request.
-pub(super) struct Request<'j> {
+pub(super) struct UpdateTableRequest<'j> {
     pub(super) table_name: Option<&'j str>,
-    pub(super) attributes: Option<Vec<AttributeRequest<'j>>>,
+    pub(super) attributes: Option<Vec<AttributeDefinitionRequest<'j>>>,
     pub(super) billing: Option<&'j str>,
-    pub(super) provisioned: Option<Units>,
+    pub(super) provisioned: Option<ThroughputRequest>,
     pub(super) indexes: Option<Vec<IndexUpdate<'j>>>,
-    pub(super) stream: Option<StreamRequest<'j>>,
+    pub(super) stream: Option<StreamSpecificationRequest<'j>>,
     pub(super) sse: Option<SseRequest<'j>>,
     pub(super) class: Option<&'j str>,
     pub(super) deletion_protection: Option<bool>,
-    pub(super) on_demand: Option<Units>,
-    pub(super) warm: Option<Units>,
-    pub(super) replicas: Option<ReplicaRequest>,
+    pub(super) on_demand: Option<ThroughputRequest>,
+    pub(super) warm: Option<ThroughputRequest>,
+    pub(super) replicas: Option<ReplicaUpdatesRequest>,
     pub(super) disassociation_protection: Option<bool>,
 }
 
@@ -33,17 +35,19 @@ pub(super) struct Request<'j> {
 /// and projection, and a deletion as one with only a name.
 #[derive(Debug)]
 pub(super) struct IndexUpdate<'j> {
-    pub(super) update: Option<IndexRequest<'j>>,
-    pub(super) create: Option<IndexRequest<'j>>,
-    pub(super) delete: Option<IndexRequest<'j>>,
+    pub(super) update: Option<IndexDefinitionRequest<'j>>,
+    pub(super) create: Option<IndexDefinitionRequest<'j>>,
+    pub(super) delete: Option<IndexDefinitionRequest<'j>>,
 }
 
 impl<'j> IndexUpdate<'j> {
-    fn read(fields: &Fields<'j>) -> Result<IndexUpdate<'j>, ApiError> {
+    fn read(fields: &JsonFields<'j>) -> Result<IndexUpdate<'j>, ApiError> {
         let one = |name: &str| {
             let shape = format!("{name}GlobalSecondaryIndexAction");
             let fields = fields.structure(name, &shape)?;
-            fields.map(|fields| IndexRequest::read(&fields)).transpose()
+            fields
+                .map(|fields| IndexDefinitionRequest::read(&fields))
+                .transpose()
         };
         Ok(IndexUpdate {
             update: one("Update")?,
@@ -52,11 +56,11 @@ impl<'j> IndexUpdate<'j> {
         })
     }
 
-    fn check(&self, here: &Place<'_>, violations: &mut Violations) {
+    fn check(&self, here: &ParameterPath<'_>, violations: &mut ConstraintViolations) {
         if let Some(update) = &self.update {
             let here = here.member("Update");
             check_index_name(&here.member("IndexName"), update.name, violations);
-            Units::check_provisioned(update.provisioned, Some(&here), violations);
+            ThroughputRequest::check_provisioned(update.provisioned, Some(&here), violations);
         }
         if let Some(create) = &self.create {
             create.check(&here.member("Create"), KEYS_MAX, violations);
@@ -81,25 +85,25 @@ impl<'j> IndexUpdate<'j> {
     }
 }
 
-impl<'j> Request<'j> {
+impl<'j> UpdateTableRequest<'j> {
     /// Parses the parameters of an `UpdateTable` request.
-    pub(super) fn read(fields: &Fields<'j>) -> Result<Request<'j>, ApiError> {
+    pub(super) fn read(fields: &JsonFields<'j>) -> Result<UpdateTableRequest<'j>, ApiError> {
         let indexes =
             fields.structures("GlobalSecondaryIndexUpdates", "GlobalSecondaryIndexUpdate")?;
         let indexes = indexes.map(|list| list.iter().map(IndexUpdate::read).collect());
-        Ok(Request {
+        Ok(UpdateTableRequest {
             table_name: fields.string("TableName")?,
             attributes: read_attributes(fields)?,
             billing: fields.string("BillingMode")?,
-            provisioned: Units::provisioned(fields)?,
+            provisioned: ThroughputRequest::provisioned(fields)?,
             indexes: indexes.transpose()?,
-            stream: StreamRequest::read(fields)?,
+            stream: StreamSpecificationRequest::read(fields)?,
             sse: SseRequest::read(fields, "SSESpecification")?,
             class: fields.string("TableClass")?,
             deletion_protection: fields.boolean("DeletionProtectionEnabled")?,
-            on_demand: Units::on_demand(fields)?,
-            warm: Units::warm(fields)?,
-            replicas: ReplicaRequest::read(fields)?,
+            on_demand: ThroughputRequest::on_demand(fields)?,
+            warm: ThroughputRequest::warm(fields)?,
+            replicas: ReplicaUpdatesRequest::read(fields)?,
             disassociation_protection: fields.boolean("DisassociationProtectionEnabled")?,
         })
     }
@@ -107,19 +111,19 @@ impl<'j> Request<'j> {
     /// Validates the request against AWS's model.
     pub(super) fn check(&self) -> Result<(), ApiError> {
         required_table_name(self.table_name)?;
-        let mut violations = Violations::new();
+        let mut violations = ConstraintViolations::new();
         check_attributes(
             self.attributes.as_deref().unwrap_or_default(),
             &mut violations,
         );
         check_table_name(&mut violations, self.table_name);
         check_billing(self.billing, &mut violations);
-        Units::check_provisioned(self.provisioned, None, &mut violations);
-        let list = Place::of("GlobalSecondaryIndexUpdates");
+        ThroughputRequest::check_provisioned(self.provisioned, None, &mut violations);
+        let list = ParameterPath::of("GlobalSecondaryIndexUpdates");
         for (index, update) in self.updates().iter().enumerate() {
             update.check(&list.element(index), &mut violations);
         }
-        StreamRequest::check(self.stream.as_ref(), &mut violations);
+        StreamSpecificationRequest::check(self.stream.as_ref(), &mut violations);
         SseRequest::check(self.sse.as_ref(), &mut violations);
         violations.finish()
     }

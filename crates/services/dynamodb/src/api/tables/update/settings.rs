@@ -2,15 +2,15 @@
 
 use crate::api::error::ApiError;
 use crate::api::streams::view_of;
-use crate::api::tables::request::{SseRequest, StreamRequest};
-use crate::api::tables::rules::{sse, table_class};
-use crate::api::tables::update::{Change, busy};
+use crate::api::tables::request::{SseRequest, StreamSpecificationRequest};
+use crate::api::tables::update::{TableUpdate, busy};
+use crate::api::tables::validation::{sse, table_class};
 use crate::model::TableRecord;
 
 /// The most streams of one table, including disabled ones that are still readable.
 const STREAMS_MAX: usize = 100;
 
-impl Change<'_> {
+impl TableUpdate<'_> {
     /// Applies the settings that affect neither throughput nor indexes.
     pub(super) fn change_settings(&self, record: &mut TableRecord) -> Result<(), ApiError> {
         if let Some(request) = &self.request.sse {
@@ -68,7 +68,7 @@ impl Change<'_> {
 
     fn change_stream(
         &self,
-        request: &StreamRequest<'_>,
+        request: &StreamSpecificationRequest<'_>,
         record: &mut TableRecord,
     ) -> Result<(), ApiError> {
         let refused = |why: &str| {

@@ -129,7 +129,7 @@ const REFUSALS: &[(&str, &str, &str)] = &[
 
 #[tokio::test]
 async fn bad_input_is_refused_with_a_sentence() {
-    let world = World::new().await;
+    let world = ApiFixture::new().await;
     let token = "&AuthToken=0123456789abcdef";
     for (more, code, words) in REFUSALS {
         world.refuses(&format!("{GROUP}{more}"), code, words).await;
@@ -151,8 +151,8 @@ async fn bad_input_is_refused_with_a_sentence() {
 
 #[tokio::test]
 async fn hosts_without_sentinel_or_engine_are_named() {
-    let redis = [(Engine::Redis, "7.0.15")];
-    let world = World::with(&redis, false, false).await;
+    let redis = [(CacheEngine::Redis, "7.0.15")];
+    let world = ApiFixture::with(&redis, false, false).await;
     let failover = format!("{GROUP}a&NumCacheClusters=2&AutomaticFailoverEnabled=true");
     world
         .refuses(
@@ -166,7 +166,7 @@ async fn hosts_without_sentinel_or_engine_are_named() {
     world
         .refuses(&cluster, "InvalidParameterCombination", "--network host")
         .await;
-    let empty = World::with(&[], true, true).await;
+    let empty = ApiFixture::with(&[], true, true).await;
     empty
         .refuses(
             &format!("{GROUP}a"),
@@ -174,7 +174,7 @@ async fn hosts_without_sentinel_or_engine_are_named() {
             "redis-server",
         )
         .await;
-    let starting = World::over(quorate_control::Catalog::in_memory(), true);
+    let starting = ApiFixture::over(quorate_control::Catalog::in_memory(), true);
     starting
         .refuses(&format!("{GROUP}a"), "ServiceUnavailable", "yet")
         .await;
@@ -182,24 +182,24 @@ async fn hosts_without_sentinel_or_engine_are_named() {
 
 #[tokio::test]
 async fn a_change_that_is_stuck_lets_a_snapshot_and_the_removal_of_a_replica_pass() {
-    use crate::model::{Cache, MemberNumber, Order, ShardNumber, Status};
-    let world = World::new().await;
+    use crate::model::{Cache, CacheOperation, CacheStatus, MemberNumber, ShardNumber};
+    let world = ApiFixture::new().await;
     world.group("g").await;
     let (shard, failing) = (ShardNumber(1), MemberNumber(3));
     let hold_up = |cache: &mut Cache| {
-        cache.status = Status::Modifying;
+        cache.status = CacheStatus::Modifying;
         cache.status_detail = Some(String::from("an engine does not start"));
-        cache.orders = vec![Order::MakePrimary(shard, failing)];
+        cache.orders = vec![CacheOperation::MakePrimary(shard, failing)];
     };
     world.change("g", hold_up).await;
     let snapshot = "Action=CreateSnapshot&ReplicationGroupId=g&SnapshotName=kept";
     world.ok(snapshot).await;
     let cache = world.cache("g").await;
-    assert!(cache.is_stuck() && matches!(cache.orders[0], Order::Snapshot { .. }));
+    assert!(cache.is_stuck() && matches!(cache.orders[0], CacheOperation::Snapshot { .. }));
     let decrease = "Action=DecreaseReplicaCount&ReplicationGroupId=g&ApplyImmediately=true";
     let named = format!("{decrease}&ReplicasToRemove.member.1=g-003");
     world.ok(&named).await;
     let orders = world.cache("g").await.orders;
     assert_eq!(orders.len(), 2, "{orders:?}");
-    assert_eq!(orders[0], Order::Remove(shard, vec![failing]));
+    assert_eq!(orders[0], CacheOperation::Remove(shard, vec![failing]));
 }

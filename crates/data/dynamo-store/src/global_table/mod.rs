@@ -1,0 +1,23 @@
+//! The replication state of a global table's partition (`docs/design/global-tables.md`).
+//!
+//! Invariants
+//! - A write gets its timestamp, and its entry in the replication queue, in the batch that writes its item.
+//! - The partition's clock is at or above every stored timestamp. So a local write's timestamp exceeds all earlier ones in the
+//!   queue, and the write wins over the version that it replaced.
+//! - A tombstone is purged only below the horizon, the time up to which every region has every write. No write below the horizon
+//!   is applied.
+
+mod apply;
+mod effect;
+mod key_span;
+mod read;
+mod state;
+mod version;
+
+pub use effect::GlobalTableEffect;
+pub use key_span::{KeyPage, KeySpan};
+pub use state::{GlobalReplicationState, LocalWriteMode, PeerRegionProgress, ReplicationPlan};
+pub use version::{
+    Ballot, HybridTime, ItemVersion, PaxosLineage, PaxosRegister, QueuedWrite, RegionalReplicaId,
+    WriteTimestamp,
+};

@@ -1,0 +1,26 @@
+//! Replication from a server outside Quorate, for migrations (`docs/design/replicas.md`).
+//!
+//! The node reads the source's binary log and has its own server run it, as a client would.
+//!
+//! Invariants
+//! - The source's transactions become this server's own: standbys, replicas and backups know nothing of the source.
+//! - A transaction and the source position after it are committed together. Where a statement commits implicitly, it is recorded
+//!   as in doubt before it runs.
+
+mod applier;
+mod batch;
+mod binlog_position;
+mod binlog_stream;
+mod invoker;
+mod procedures;
+mod session_state;
+mod settings_tables;
+mod stop_reason;
+mod translate;
+mod versioned_rows;
+
+pub use applier::keep_external_source;
+pub(crate) use applier::{APPLIER_USER, ReplicationAttempt};
+pub(crate) use procedures::procedures;
+pub(crate) use session_state::EventFieldCursor;
+pub(crate) use settings_tables::{PROGRESS, SOURCE, TABLES};

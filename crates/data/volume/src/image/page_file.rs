@@ -1,0 +1,261 @@
+//! The format of a file of pages.
+//!
+//! ```text
+//! "QRTPAGES" [version 4] [bytes of a page 4]
+//! [page 8] [length 4] [bytes]          for each page, ascending; zeros at a page's end are left out
+//! [2^64-1] [0] [pages 8] [xxh3 8]      the end: how many there are, and the sum over all before it
+//! ```
+//!
+//! Numbers are little-endian. A page that the file omits stays as earlier files left it, or else is all zeros.
+
+use std::io::{self, Read, Write};
+
+use bytes::{Bytes, BytesMut};
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::protocol::{PageId, without_zeros};
+
+const MAGIC: &[u8; 8] = b"QRTPAGES";
+const VERSION: u32 = 1;
+/// End-of-file marker, in place of a page number.
+const END: u64 = u64::MAX;
+/// Largest page that any volume has.
+const PAGE_BYTES_MAX: u32 = 64 << 10;
+
+/// Why a file of pages cannot be read or written.
+#[derive(Debug, thiserror::Error)]
+pub enum ImageFileError {
+    /// The file cannot be read or written.
+    #[error("a file of pages: {0}")]
+    Io(#[from] io::Error),
+    /// The file is corrupt.
+    #[error("a file of pages is damaged: {0}")]
+    Damaged(&'static str),
+    /// The file has a newer, unknown format version.
+    #[error("a file of pages has the unknown version {0}")]
+    Version(u32),
+}
+
+/// Writes a file of pages.
+pub struct ImageFileWriter<W> {
+    out: W,
+    sum: Xxh3,
+    pages: u64,
+    bytes: u64,
+}
+
+impl<W: Write> ImageFileWriter<W> {
+    /// Writes the header of a file of pages.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub fn new(out: W, page_bytes: u32) -> Result<ImageFileWriter<W>, ImageFileError> {
+        let mut part = ImageFileWriter {
+            out,
+            sum: Xxh3::new(),
+            pages: 0,
+            bytes: 0,
+        };
+        part.add(MAGIC)?;
+        part.add(&VERSION.to_le_bytes())?;
+        part.add(&page_bytes.to_le_bytes())?;
+        Ok(part)
+    }
+
+    fn add(&mut self, bytes: &[u8]) -> Result<(), ImageFileError> {
+        self.sum.update(bytes);
+        self.bytes += bytes.len() as u64;
+        Ok(self.out.write_all(bytes)?)
+    }
+
+    /// Adds a page. Pages come in ascending order.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub fn put(&mut self, page: PageId, bytes: &[u8]) -> Result<(), ImageFileError> {
+        let content = without_zeros(bytes);
+        let length = u32::try_from(content.len()).expect("pages are small");
+        self.add(&page.0.to_le_bytes())?;
+        self.add(&length.to_le_bytes())?;
+        self.add(content)?;
+        self.pages += 1;
+        Ok(())
+    }
+
+    /// The number of pages written to the file so far.
+    #[must_use]
+    pub fn pages(&self) -> u64 {
+        self.pages
+    }
+
+    /// The number of bytes written to the file so far.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Writes the file's trailer, and returns the underlying writer for the caller to sync.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub fn finish(mut self) -> Result<W, ImageFileError> {
+        self.add(&END.to_le_bytes())?;
+        self.add(&0_u32.to_le_bytes())?;
+        self.add(&self.pages.to_le_bytes())?;
+        let sum = self.sum.digest();
+        self.out.write_all(&sum.to_le_bytes())?;
+        self.out.flush()?;
+        Ok(self.out)
+    }
+}
+
+/// Reads a file of pages.
+pub struct ImageFileReader<R> {
+    from: R,
+    sum: Xxh3,
+    page_bytes: u32,
+    pages: u64,
+    last: Option<u64>,
+}
+
+impl<R: Read> ImageFileReader<R> {
+    /// Reads the header of a file of pages.
+    ///
+    /// # Errors
+    /// When the input is not such a file, or has a newer format version.
+    pub fn new(from: R) -> Result<ImageFileReader<R>, ImageFileError> {
+        let mut part = ImageFileReader {
+            from,
+            sum: Xxh3::new(),
+            page_bytes: 0,
+            pages: 0,
+            last: None,
+        };
+        if part.take::<8>()? != *MAGIC {
+            return Err(ImageFileError::Damaged("its header is invalid"));
+        }
+        let version = u32::from_le_bytes(part.take()?);
+        if version != VERSION {
+            return Err(ImageFileError::Version(version));
+        }
+        part.page_bytes = u32::from_le_bytes(part.take()?);
+        if part.page_bytes > PAGE_BYTES_MAX {
+            return Err(ImageFileError::Damaged("its pages are too large"));
+        }
+        Ok(part)
+    }
+
+    fn take<const N: usize>(&mut self) -> Result<[u8; N], ImageFileError> {
+        let mut bytes = [0; N];
+        self.fill(&mut bytes)?;
+        Ok(bytes)
+    }
+
+    fn fill(&mut self, bytes: &mut [u8]) -> Result<(), ImageFileError> {
+        match self.from.read_exact(bytes) {
+            Err(e) if e.kind() == io::ErrorKind::UnexpectedEof => {
+                return Err(ImageFileError::Damaged("its end is missing"));
+            }
+            read => read?,
+        }
+        self.sum.update(bytes);
+        Ok(())
+    }
+
+    /// Bytes of a page.
+    #[must_use]
+    pub fn page_bytes(&self) -> u32 {
+        self.page_bytes
+    }
+
+    /// The next page, at full length; none at the end. Only then is the file known to be intact.
+    ///
+    /// # Errors
+    /// When the file cannot be read, or is not what was written.
+    pub fn next_page(&mut self) -> Result<Option<(PageId, Bytes)>, ImageFileError> {
+        let page = u64::from_le_bytes(self.take()?);
+        let length = u32::from_le_bytes(self.take()?);
+        if page == END {
+            self.check_end(length)?;
+            return Ok(None);
+        }
+        if length > self.page_bytes || self.last.is_some_and(|last| last >= page) {
+            return Err(ImageFileError::Damaged("a page is out of place"));
+        }
+        let mut bytes = BytesMut::zeroed(self.page_bytes as usize);
+        self.fill(&mut bytes[..length as usize])?;
+        self.last = Some(page);
+        self.pages += 1;
+        Ok(Some((PageId(page), bytes.freeze())))
+    }
+
+    fn check_end(&mut self, length: u32) -> Result<(), ImageFileError> {
+        let pages = u64::from_le_bytes(self.take()?);
+        let sum = self.sum.digest();
+        if length != 0 || pages != self.pages || u64::from_le_bytes(self.take()?) != sum {
+            return Err(ImageFileError::Damaged("its checksum does not match"));
+        }
+        if self.from.read(&mut [0])? != 0 {
+            return Err(ImageFileError::Damaged("it has data after its end"));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn written() -> Vec<u8> {
+        let mut part = ImageFileWriter::new(Vec::new(), 8).unwrap();
+        part.put(PageId(3), &[1, 2, 0, 0, 0, 0, 0, 0]).unwrap();
+        part.put(PageId(4), &[0; 8]).unwrap();
+        part.put(PageId(700), &[9; 8]).unwrap();
+        assert_eq!(part.pages(), 3);
+        part.finish().unwrap()
+    }
+
+    fn read(bytes: &[u8]) -> Result<Vec<(u64, Bytes)>, ImageFileError> {
+        let mut part = ImageFileReader::new(bytes)?;
+        let mut pages = Vec::new();
+        while let Some((page, bytes)) = part.next_page()? {
+            pages.push((page.0, bytes));
+        }
+        Ok(pages)
+    }
+
+    #[test]
+    fn pages_are_read_as_they_were_written() {
+        let pages = read(&written()).unwrap();
+        let wanted: [(u64, &[u8]); 3] =
+            [(3, &[1, 2, 0, 0, 0, 0, 0, 0]), (4, &[0; 8]), (700, &[9; 8])];
+        assert_eq!(pages, wanted.map(|(page, b)| (page, Bytes::from_static(b))));
+    }
+
+    /// Existing archives must stay readable.
+    #[test]
+    fn version_1_is_written_and_read() {
+        let mut part = ImageFileWriter::new(Vec::new(), 8).unwrap();
+        part.put(PageId(1), &[7, 0, 0, 0, 0, 0, 0, 0]).unwrap();
+        let bytes = part.finish().unwrap();
+        let mut wanted = b"QRTPAGES\x01\0\0\0\x08\0\0\0\x01\0\0\0\0\0\0\0\x01\0\0\0\x07".to_vec();
+        wanted.extend([0xff; 8]);
+        wanted.extend([0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0]);
+        assert_eq!(bytes[..wanted.len()], wanted);
+        let sum = u64::from_le_bytes(bytes[wanted.len()..].try_into().unwrap());
+        assert_eq!(sum, xxhash_rust::xxh3::xxh3_64(&wanted));
+        assert_eq!(read(&bytes).unwrap().len(), 1);
+    }
+
+    #[test]
+    fn a_changed_cut_or_lengthened_file_is_found() {
+        let intact = written();
+        for at in 0..intact.len() {
+            let mut changed = intact.clone();
+            changed[at] ^= 1;
+            assert!(read(&changed).is_err(), "byte {at}");
+            assert!(read(&intact[..at]).is_err(), "cut at {at}");
+        }
+        assert!(read(&[&intact[..], &[0]].concat()).is_err());
+    }
+}

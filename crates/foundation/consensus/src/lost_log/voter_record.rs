@@ -1,0 +1,243 @@
+//! A voter's record of its log's identity, and the decisions based on it. Pure.
+//!
+//! Each log has a **birth**, a random number that is made with its folder: a voter that lost its log has another one after.
+//!
+//! Invariants
+//! - A voter takes part only after all others said that they know of no other log id (birth) for it, or after the group removed
+//!   it.
+//! - A voter persists the other voters' log ids (births) before it takes part. So it can tell when one of them returns with a
+//!   different log.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::VoterId;
+
+/// A random id for one incarnation of a voter's log. A voter that loses its log gets a new one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct LogInstanceId(pub(crate) u64);
+
+/// Whether a voter may take part in its Raft group, given that it may have lost an earlier log.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum VoterStatus {
+    /// The voter's log is empty, and it does not know yet whether it had an earlier one.
+    Unsure,
+    /// The voter bootstrapped the Raft group together with the others. Holds the random ids of their logs.
+    Founder(BTreeMap<VoterId, LogInstanceId>),
+    /// The voter lost its log, and the group has removed it. It rejoins as a new voter.
+    Removed,
+    /// The voter's group was formed before its current log existed, or before log ids were recorded.
+    Member,
+}
+
+/// A Raft voter's persistent record of its log's random id, and of whether it may take part in the group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct VoterRecord {
+    pub(crate) birth: LogInstanceId,
+    pub(crate) standing: VoterStatus,
+}
+
+/// The reply to a Raft voter with an empty log, which asks whether the group knows an earlier log of it. Each log has a random id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum LostLogReply {
+    /// No earlier Raft log of the asking voter is known. Holds the random id of the replying voter's own log.
+    NoOther(LogInstanceId),
+    /// The group knows the requesting voter under another log id, so that voter has lost its log.
+    Another,
+}
+
+/// The conclusion that a voter with an empty log draws from all others' answers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum LostLogVerdict {
+    /// The voter cannot decide yet whether it has lost a log, because some other voters have not answered.
+    Wait,
+    /// This voter never had an earlier Raft log, so it bootstraps the group with the others. Holds the random ids of their logs.
+    Founder(BTreeMap<VoterId, LogInstanceId>),
+    /// This voter has lost an earlier log.
+    Forgot,
+}
+
+impl VoterRecord {
+    /// Creates a voter's record for a Raft log that has none yet. `birth` is the log's random id, and `empty` says that the log
+    /// holds nothing.
+    pub(crate) fn first(birth: LogInstanceId, empty: bool) -> VoterRecord {
+        let standing = if empty {
+            VoterStatus::Unsure
+        } else {
+            VoterStatus::Member
+        };
+        VoterRecord { birth, standing }
+    }
+
+    /// Whether this voter may vote and acknowledge entries.
+    pub(crate) fn takes_part(&self) -> bool {
+        self.standing != VoterStatus::Unsure
+    }
+
+    /// Whether this voter knows an earlier Raft log of `voter`, that is, one whose random id differs from `birth`.
+    pub(crate) fn recognize(&self, voter: VoterId, birth: LogInstanceId) -> LostLogReply {
+        match &self.standing {
+            VoterStatus::Unsure => LostLogReply::NoOther(self.birth),
+            VoterStatus::Founder(births) if births.get(&voter) == Some(&birth) => {
+                LostLogReply::NoOther(self.birth)
+            }
+            VoterStatus::Founder(_) | VoterStatus::Removed | VoterStatus::Member => {
+                LostLogReply::Another
+            }
+        }
+    }
+}
+
+/// Decides from the others' replies whether a voter with an empty log is new, or has lost its log. A missing reply is `None`.
+pub(crate) fn decide_standing(answers: &BTreeMap<VoterId, Option<LostLogReply>>) -> LostLogVerdict {
+    if answers.values().any(|a| *a == Some(LostLogReply::Another)) {
+        return LostLogVerdict::Forgot;
+    }
+    answers
+        .iter()
+        .map(|(voter, answer)| match answer {
+            Some(LostLogReply::NoOther(birth)) => Some((*voter, *birth)),
+            _ => None,
+        })
+        .collect::<Option<BTreeMap<_, _>>>()
+        .map_or(LostLogVerdict::Wait, LostLogVerdict::Founder)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use rand::rngs::StdRng;
+    use rand::{RngExt, SeedableRng};
+
+    use super::*;
+
+    const ONE: LogInstanceId = LogInstanceId(11);
+    const TWO: LogInstanceId = LogInstanceId(22);
+
+    fn answers(of: [Option<LostLogReply>; 2]) -> BTreeMap<VoterId, Option<LostLogReply>> {
+        (2..).zip(of).collect()
+    }
+
+    #[test]
+    fn a_voter_is_a_founder_only_by_the_word_of_all_others() {
+        let none = Some(LostLogReply::NoOther(ONE));
+        let another = Some(LostLogReply::Another);
+        let founder = LostLogVerdict::Founder(BTreeMap::from([(2, ONE), (3, ONE)]));
+        for (given, verdict) in [
+            ([None, None], LostLogVerdict::Wait),
+            ([none, None], LostLogVerdict::Wait),
+            ([None, another], LostLogVerdict::Forgot),
+            ([none, another], LostLogVerdict::Forgot),
+            ([none, none], founder),
+        ] {
+            assert_eq!(decide_standing(&answers(given)), verdict, "{given:?}");
+        }
+    }
+
+    #[test]
+    fn whoever_takes_part_recognizes_a_log_that_was_made_later() {
+        let of = |standing| VoterRecord {
+            birth: TWO,
+            standing,
+        };
+        let founder = VoterStatus::Founder(BTreeMap::from([(3, ONE)]));
+        for (standing, birth, recognition) in [
+            (VoterStatus::Unsure, ONE, LostLogReply::NoOther(TWO)),
+            (founder.clone(), ONE, LostLogReply::NoOther(TWO)),
+            (founder, TWO, LostLogReply::Another),
+            (VoterStatus::Member, ONE, LostLogReply::Another),
+            (VoterStatus::Removed, ONE, LostLogReply::Another),
+        ] {
+            let memory = of(standing);
+            assert_eq!(memory.recognize(3, birth), recognition, "{memory:?}");
+        }
+    }
+
+    #[test]
+    fn a_log_from_before_births_were_kept_is_a_members() {
+        assert!(VoterRecord::first(ONE, false).takes_part());
+        assert!(!VoterRecord::first(ONE, true).takes_part());
+    }
+
+    /// A model of three Raft voters that check in any order whether they have lost a log, and that sometimes lose their disks.
+    struct LostLogModel {
+        random: StdRng,
+        voters: BTreeMap<VoterId, VoterRecord>,
+        /// For each voter, the other voters' replies about its log id that it has received since its last start.
+        heard: BTreeMap<VoterId, BTreeMap<VoterId, Option<LostLogReply>>>,
+        /// The pairs of voters' logs that were in the group at the same time, and so may have formed a quorum.
+        together: BTreeSet<((VoterId, LogInstanceId), (VoterId, LogInstanceId))>,
+    }
+
+    impl LostLogModel {
+        fn new(seed: u64) -> LostLogModel {
+            let mut world = LostLogModel {
+                random: StdRng::seed_from_u64(seed),
+                voters: BTreeMap::new(),
+                heard: BTreeMap::new(),
+                together: BTreeSet::new(),
+            };
+            (1..=3).for_each(|voter| world.lose_disk(voter));
+            world
+        }
+
+        fn lose_disk(&mut self, voter: VoterId) {
+            let memory = VoterRecord::first(LogInstanceId(self.random.random()), true);
+            self.voters.insert(voter, memory);
+            let others = (1..=3).filter(|other| *other != voter);
+            self.heard
+                .insert(voter, others.map(|other| (other, None)).collect());
+        }
+
+        fn step(&mut self) {
+            let asks = self.random.random_range(1..=3);
+            let requested = (asks + self.random.random_range(0..2)) % 3 + 1;
+            if self.random.random_ratio(1, 12) {
+                return self.lose_disk(asks);
+            }
+            let birth = self.voters[&asks].birth;
+            if self.voters[&asks].takes_part() || asks == requested {
+                return;
+            }
+            let answer = self.voters[&requested].recognize(asks, birth);
+            let heard = self.heard.get_mut(&asks).unwrap();
+            heard.insert(requested, Some(answer));
+            if let LostLogVerdict::Founder(births) = decide_standing(heard) {
+                self.found(asks, births);
+            }
+        }
+
+        fn found(&mut self, voter: VoterId, births: BTreeMap<VoterId, LogInstanceId>) {
+            let birth = self.voters[&voter].birth;
+            for (one, other) in &self.together {
+                let other_is_there = self.voters[&other.0].birth == other.1;
+                assert!(
+                    one.0 != voter || one.1 == birth || !other_is_there,
+                    "{voter} has forgotten what it did with {}",
+                    other.0
+                );
+            }
+            self.voters.get_mut(&voter).unwrap().standing = VoterStatus::Founder(births);
+            for (other, memory) in &self.voters {
+                if *other != voter && memory.takes_part() {
+                    let a = (voter, birth);
+                    let b = (*other, memory.birth);
+                    self.together.extend([(a, b), (b, a)]);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn no_voter_founds_again_what_it_has_forgotten() {
+        let mut founded = 0;
+        for seed in 0..3_000 {
+            let mut world = LostLogModel::new(seed);
+            (0..60).for_each(|_| world.step());
+            founded += usize::from(!world.together.is_empty());
+        }
+        assert!(founded > 1_000, "{founded} groups were formed");
+    }
+}

@@ -1,0 +1,132 @@
+//! The first two regions of a data folder, with an instance in one and its read replica in the other.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail};
+use futures_util::future::try_join_all;
+
+use quorate_base::ZoneName;
+use quorate_drills::{DatabaseTarget, DrillEngine, DrillInstance, DrillRegion, DrillRegions};
+use quorate_installation::config::Config;
+use quorate_installation::control_socket::{ZoneAction, ask_control};
+use quorate_installation::layout::DataFolder;
+use quorate_rds::model::{Instance, InstanceStatus};
+
+use super::LiveRegion;
+
+const BACK_WITHIN: Duration = Duration::from_secs(60);
+const POLL_EVERY: Duration = Duration::from_millis(250);
+
+/// The two regions of the region-loss drill: one that is killed, and one that survives.
+pub struct LiveRegionPair {
+    layout: DataFolder,
+    source: LiveRegion,
+    source_arn: String,
+    other: LiveRegion,
+}
+
+fn is_available(instance: &Instance) -> bool {
+    instance.status == InstanceStatus::Available
+}
+
+impl LiveRegionPair {
+    /// Connects to the first two regions of the `quorate up` that runs on a data folder.
+    pub fn open(
+        layout: &DataFolder,
+        config: &Config,
+        engine: DrillEngine,
+    ) -> anyhow::Result<LiveRegionPair> {
+        let running = layout
+            .running()
+            .context("no region runs here: start some with `quorate up`")?;
+        let [first, second, ..] = &running.regions[..] else {
+            bail!(
+                "this drill needs two regions: give `quorate up` a second --region, or use --own"
+            );
+        };
+        let source = LiveRegion::named(layout, config, engine, first.clone())?;
+        Ok(LiveRegionPair {
+            layout: layout.clone(),
+            source_arn: format!(
+                "arn:aws:rds:{first}:{}:db:{}",
+                config.account_id,
+                source.id()
+            ),
+            source,
+            other: LiveRegion::named(layout, config, engine, second.clone())?,
+        })
+    }
+
+    async fn each_zone(&self, action: fn(ZoneName) -> ZoneAction) -> anyhow::Result<()> {
+        let rows = ask_control(&self.layout, &ZoneAction::List)
+            .await?
+            .into_iter();
+        let zones: BTreeSet<ZoneName> = rows
+            .map(|row| row.zone)
+            .filter(|zone| zone.region() == self.source.api().region)
+            .collect();
+        try_join_all(
+            zones
+                .into_iter()
+                .map(async |zone| ask_control(&self.layout, &action(zone)).await),
+        )
+        .await
+        .map(drop)
+    }
+
+    /// Starts the lost region again, and deletes the drill's instances.
+    pub async fn remove(self) -> anyhow::Result<()> {
+        self.each_zone(ZoneAction::Start).await?;
+        let began = Instant::now();
+        for region in [&self.other, &self.source] {
+            loop {
+                match region.catalog().read::<Instance>(region.id()).await {
+                    Ok(None) => break,
+                    Ok(Some(_)) => break region.clean_up(region.id()).await?,
+                    Err(error) if began.elapsed() > BACK_WITHIN => {
+                        return Err(error).context("delete the drill's instance");
+                    }
+                    Err(_) => tokio::time::sleep(POLL_EVERY).await,
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl DrillRegions for LiveRegionPair {
+    async fn create(&self) -> anyhow::Result<(DrillInstance, DatabaseTarget)> {
+        let source = self.source.instance().await?;
+        let id = self.other.id();
+        self.source.ready(&source.id, is_available).await?;
+        let replica = [
+            ("DBInstanceIdentifier", id),
+            ("SourceDBInstanceIdentifier", &self.source_arn),
+        ];
+        self.other
+            .api()
+            .rds("CreateDBInstanceReadReplica", &replica)
+            .await?;
+        let mut target = self
+            .other
+            .target(self.other.ready(id, is_available).await?.endpoint);
+        target.password.clone_from(&source.target.password);
+        Ok((source, target))
+    }
+
+    async fn lose(&self) -> anyhow::Result<()> {
+        self.each_zone(ZoneAction::Kill).await
+    }
+
+    async fn promote(&self) -> anyhow::Result<()> {
+        let id = self.other.id();
+        self.other
+            .api()
+            .rds("PromoteReadReplica", &[("DBInstanceIdentifier", id)])
+            .await?;
+        let stands_alone =
+            |instance: &Instance| instance.source.is_none() && is_available(instance);
+        self.other.ready(id, stands_alone).await.map(drop)
+    }
+}

@@ -1,0 +1,47 @@
+//! The host prerequisites of each scenario of `quorate prove`.
+
+use quorate_drills::Scenario;
+use quorate_engines::{EngineError, RedisFlavour, find_memcached, find_redis};
+use quorate_installation::config::Config;
+use quorate_postgres::find_postgres;
+use quorate_views::doctor::{self, FindingSeverity};
+
+use super::test_resources::TestResource;
+
+/// Why the host cannot run a scenario, with the remedy; none if it can.
+pub(super) fn unmet_prerequisite(row: Scenario, config: &Config) -> Option<String> {
+    let postgres = || {
+        let found = find_postgres(&config.postgres_bin_dirs).map(|all| !all.is_empty());
+        missing("PostgreSQL", "postgresql", found)
+    };
+    match TestResource::of(row)? {
+        TestResource::Table => None,
+        TestResource::Instance => postgres(),
+        TestResource::Aurora => postgres().or_else(|| {
+            let mounts = doctor::aurora();
+            (mounts.level != FindingSeverity::Ok).then(|| mounts.sentences())
+        }),
+        TestResource::RedisGroup | TestResource::RedisCluster | TestResource::RedisDurable => {
+            let found = find_redis(&config.cache_bin_dirs)
+                .map(|all| all.iter().any(|one| one.flavour == RedisFlavour::Redis));
+            missing("Redis", "redis-server", found)
+        }
+        TestResource::Memcached => {
+            let found = find_memcached(&config.cache_bin_dirs).map(|all| !all.is_empty());
+            missing("Memcached", "memcached", found)
+        }
+    }
+}
+
+/// The message for a missing engine, with the package to install. `quorate engine add` would not help, since the proof uses
+/// another data folder.
+fn missing(title: &str, package: &str, found: Result<bool, EngineError>) -> Option<String> {
+    let why = match found {
+        Ok(true) => return None,
+        Ok(false) | Err(EngineError::NotInstalled { .. } | EngineError::ServerMissing { .. }) => {
+            format!("{title} is not installed.")
+        }
+        Err(error) => format!("{title} cannot be used: {error}."),
+    };
+    Some(format!("{why} Run `sudo apt-get install {package}`."))
+}

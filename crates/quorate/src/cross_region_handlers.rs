@@ -1,0 +1,24 @@
+//! A node's RPC handlers for linked regions: databases, backups and permissions.
+
+use quorate_control::RegionLinks;
+use quorate_rds::cross_region::CrossRegionHandlers;
+use quorate_region::EngineCertificateIssuer;
+use quorate_region::transport::RpcRouter;
+
+use crate::agents::AgentParts;
+
+pub(crate) fn route(
+    parts: &AgentParts<'_>,
+    issuer: EngineCertificateIssuer,
+    router: &mut RpcRouter,
+) {
+    let links = RegionLinks::new(parts.catalog.view().clone());
+    let reception = CrossRegionHandlers {
+        catalog: parts.catalog.clone(),
+        archive: parts.archive.cloned(),
+        move_cluster_manifest: quorate_aurora::agent::move_manifest,
+    };
+    quorate_rds::cross_region::route(&reception, &links, issuer, router);
+    quorate_neighbours::offer_objects(&links, router, reception.archive, reception.catalog);
+    crate::resource_owner_lookup::route(parts.catalog.clone(), &links, router);
+}

@@ -1,0 +1,93 @@
+//! Gives FIS experiments access to a gateway's regions.
+
+use std::sync::Arc;
+
+use quorate_base::{BoxedFuture, RegionName};
+use quorate_control::RemoteCatalog;
+use quorate_fis::{
+    Fault, FaultClaim, FaultError, FaultInjector, FisRegion, FisService, ResourceObservation,
+    TargetKind,
+};
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_region::transport::RpcClient;
+use quorate_wire::service::AwsService;
+
+use crate::fis::{link_cuts, observations, outage};
+
+/// The clients for reaching one region.
+#[derive(Clone)]
+pub(super) struct RegionClients {
+    pub(super) name: RegionName,
+    pub(super) remote: Arc<RemoteCatalog>,
+    pub(super) caller: Arc<RpcClient>,
+}
+
+struct RegionFaultInjector {
+    own: RegionClients,
+    /// All regions that the gateway serves, including the experiment's region.
+    served: Vec<RegionClients>,
+}
+
+/// Creates a gateway's Fault Injection Service (FIS), which calls the other services in `apis`.
+pub(crate) fn fis_service(
+    regions: &[GatewayRegion],
+    apis: &[Arc<dyn AwsService>],
+) -> Arc<dyn AwsService> {
+    let reach = |region: &GatewayRegion| RegionClients {
+        name: region.name().clone(),
+        remote: region.remote.clone(),
+        caller: region.caller.clone(),
+    };
+    let of_region = |region: &GatewayRegion| {
+        Arc::new(FisRegion {
+            name: region.name().clone(),
+            zones: region.identity.map.zones(),
+            catalog: region.remote.catalog(),
+            apis: apis.to_vec(),
+            world: Arc::new(RegionFaultInjector {
+                own: reach(region),
+                served: regions.iter().map(reach).collect(),
+            }),
+        })
+    };
+    FisService::start(regions.iter().map(of_region).collect()).into_service()
+}
+
+impl FaultInjector for RegionFaultInjector {
+    fn inject<'a>(&'a self, hold: &'a FaultClaim) -> BoxedFuture<'a, Result<String, FaultError>> {
+        match &hold.fault {
+            Fault::Power { group, zone } => Box::pin(async move {
+                outage::begin(&self.own, hold, group, zone).await?;
+                Ok(String::new())
+            }),
+            Fault::Isolation(others) => Box::pin(link_cuts::isolate(
+                &self.own,
+                others,
+                &self.served,
+                &hold.id,
+            )),
+        }
+    }
+
+    fn undo<'a>(&'a self, hold: &'a FaultClaim) -> BoxedFuture<'a, Result<(), FaultError>> {
+        match &hold.fault {
+            Fault::Power { .. } => Box::pin(outage::end(&self.own, &hold.id)),
+            Fault::Isolation(others) => {
+                Box::pin(link_cuts::rejoin(&self.own, others, &self.served, &hold.id))
+            }
+        }
+    }
+
+    fn poll<'a>(
+        &'a self,
+        kind: TargetKind,
+        id: &'a str,
+    ) -> BoxedFuture<'a, Result<Option<ResourceObservation>, FaultError>> {
+        match kind {
+            TargetKind::GlobalTable => {
+                Box::pin(observations::of_table(&self.own, &self.served, id))
+            }
+            _ => Box::pin(observations::of_engines(&self.own, kind, id)),
+        }
+    }
+}

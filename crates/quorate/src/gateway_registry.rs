@@ -1,0 +1,79 @@
+//! Gateways register their API addresses in the catalog, so that clients on any host of the region find one.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use quorate_base::{NodeId, UnixMillis};
+use quorate_control::{Catalog, Record, Txn};
+use quorate_installation::config::Config;
+use quorate_installation::region_clients::GatewayRegion;
+use quorate_installation::tls::ApiTlsSettings;
+use quorate_network::HostSettings;
+use quorate_region::PeerRole;
+
+use crate::network::keep_registered;
+
+/// The delay before retrying the registration.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// A gateway. Id in the catalog: its name.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct GatewayRecord {
+    /// Where the gateway serves the API.
+    pub(crate) api: SocketAddr,
+    /// When the gateway last started.
+    pub(crate) started_at: UnixMillis,
+    /// How the gateway offers TLS.
+    #[serde(default)]
+    pub(crate) tls: ApiTlsSettings,
+}
+
+impl Record for GatewayRecord {
+    const TABLE: &'static str = "region/gateway";
+    const VERSION: u32 = 1;
+}
+
+/// Registers this gateway's address in the catalog, retrying until it succeeds.
+pub(crate) async fn register(
+    catalog: Catalog,
+    role: PeerRole,
+    api: SocketAddr,
+    tls: ApiTlsSettings,
+) {
+    let PeerRole::Gateway(name) = role else {
+        return;
+    };
+    let record = GatewayRecord {
+        api,
+        started_at: UnixMillis::now(),
+        tls,
+    };
+    while let Err(e) = catalog.commit(Txn::new().put(&name, &record)).await {
+        tracing::debug!(error = %e, "the gateway is not registered yet");
+        tokio::time::sleep(RETRY).await;
+    }
+}
+
+/// Keeps this gateway's network settings in the catalog, until the future is dropped.
+pub(crate) async fn register_settings(region: GatewayRegion, config: Config) {
+    let PeerRole::Gateway(name) = &region.identity.role else {
+        return;
+    };
+    // The gateway of `quorate host` has its node's name.
+    let node: Option<NodeId> = name.parse().ok().filter(|_| config.is_host);
+    let settings = |sources| config.gateway_settings(sources, node.clone());
+    keep_registered(
+        region.remote.catalog(),
+        HostSettings::gateway_id(name),
+        settings,
+    )
+    .await;
+}
+
+/// The gateway that was started last.
+pub(crate) fn newest(mut gateways: Vec<GatewayRecord>) -> Option<GatewayRecord> {
+    gateways.sort_by_key(|gateway| gateway.started_at);
+    gateways.pop()
+}

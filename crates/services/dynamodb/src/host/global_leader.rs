@@ -1,0 +1,274 @@
+//! The cross-region work of a replica that leads a partition of a global table.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+
+use quorate_base::UnixMillis;
+use quorate_control::StoredRecord;
+use quorate_dynamo_global::{
+    self as protocol, KeyLatch, LeaderReplica, ReplicationError, ReplicationRequest, Reply,
+    SendProgress, StrongWriteOutcome,
+};
+use quorate_dynamo_store::{
+    GlobalTableEffect, HashRange, ItemKey, Partition, PartitionEffect, RegionalReplicaId,
+    ReplicationPlan, WriteOp,
+};
+
+use crate::global::GlobalTableContext;
+use crate::host::proposals::ProposalOutcome;
+use crate::host::replica::{PartitionReplica, unread};
+use crate::host::writes::wrote;
+use crate::messages::{
+    PartitionOp, PartitionResponse, ReadConsistency, ReplicaRefusal, WriteRejection,
+};
+use crate::model::{PartitionRecord, TableRecord, TableStatus};
+
+/// A replica's in-memory state for its global table.
+#[derive(Default)]
+pub(crate) struct GlobalLeaderState {
+    /// The name of the replica's table.
+    table: OnceLock<String>,
+    /// Whether a task is updating the partition's global table configuration. `sends` says whether one is replicating to other
+    /// regions.
+    plans: AtomicBool,
+    sends: AtomicBool,
+    pub(super) progress: SendProgress,
+}
+
+#[derive(Clone)]
+pub(super) struct GlobalPartitionLeader {
+    pub(super) replica: Arc<PartitionReplica>,
+    pub(super) region: Arc<GlobalTableContext>,
+}
+
+impl PartitionReplica {
+    /// Whether a request involves other regions of a global table, so that `GlobalPartitionLeader::answer` must handle it.
+    pub(super) async fn is_cross_region(&self, op: &PartitionOp) -> Result<bool, ReplicaRefusal> {
+        match op {
+            PartitionOp::Peer(..) | PartitionOp::Standing(..) => Ok(true),
+            // This check may race with the table's switch to multi-region strong consistency. A write that loses the race is
+            // refused when its Raft log entry is applied.
+            PartitionOp::Write { .. } => Ok(self.partition.is_strong()),
+            PartitionOp::Get { freshness, .. }
+            | PartitionOp::Query { freshness, .. }
+            | PartitionOp::Scan { freshness, .. }
+                if *freshness == ReadConsistency::Strong =>
+            {
+                self.leader_term().await?;
+                Ok(self.partition.is_strong())
+            }
+            _ => Ok(false),
+        }
+    }
+}
+
+impl GlobalPartitionLeader {
+    /// Handles a request to a global table's partition that involves other regions, such as their replication messages.
+    pub(super) async fn answer(self, op: PartitionOp) -> Result<PartitionResponse, ReplicaRefusal> {
+        self.replica.leader_term().await?;
+        let read = match op {
+            PartitionOp::Peer(from, ask) => {
+                // Yield first: a batch is slow, and must not delay other requests on the same connection.
+                tokio::task::yield_now().await;
+                return Ok(PartitionResponse::Replied(Box::new(
+                    protocol::answer(&self, from, *ask).await?,
+                )));
+            }
+            PartitionOp::Standing(position, word) => {
+                let (standing, last) = protocol::partition_progress(&self, position, &word).await?;
+                return Ok(PartitionResponse::Standing(standing, last));
+            }
+            PartitionOp::Write { write, images } => return self.write(&write, images).await,
+            PartitionOp::Get { ref key, .. } => {
+                Some(self.partition().key(key).map_err(unread)?.into())
+            }
+            PartitionOp::Query { ref plan, .. } => {
+                self.partition().position_of_query(plan).map(|at| {
+                    HashRange {
+                        first: at,
+                        last: at,
+                    }
+                    .into()
+                })
+            }
+            PartitionOp::Scan { ref plan, .. } => Some(plan.range.into()),
+            _ => None,
+        };
+        if let Some(span) = read {
+            protocol::catch_up(&self, span).await?;
+        }
+        self.replica.answer(op).await
+    }
+
+    async fn write(&self, op: &WriteOp, images: bool) -> Result<PartitionResponse, ReplicaRefusal> {
+        let key = self.replica.key(op)?;
+        Ok(match protocol::write(self, &key, op).await? {
+            StrongWriteOutcome::Done(answer) => {
+                self.replica
+                    .heat
+                    .note_write(answer.old_bytes.max(answer.new_bytes) as u64, || {
+                        Some(key.position())
+                    });
+                wrote(*answer, images)
+            }
+            StrongWriteOutcome::Refused(why) => PartitionResponse::NotWritten(why.into()),
+            StrongWriteOutcome::Conflict => {
+                PartitionResponse::NotWritten(WriteRejection::ReplicatedConflict)
+            }
+        })
+    }
+
+    /// Starts the cross-region replication tasks that are due. They run apart from other background work, as a link may be cut
+    /// for days.
+    pub(super) fn poll(self, table: &StoredRecord<TableRecord>, wakeup: &Arc<Notify>) {
+        let plan = match &table.record.global {
+            Some(global) => global.group.plan(),
+            // A deleted replica has left its global table. Keep the partition's last replication configuration, so that it stays
+            // closed to writes.
+            None if table.record.status == TableStatus::Deleting => return,
+            None => ReplicationPlan::default(),
+        };
+        let sharing = self.partition().sharing();
+        let revision = table.revision.0;
+        let seat = self.clone();
+        if sharing.lacks(revision, &plan) {
+            self.start(|state| &state.plans, wakeup, async move {
+                protocol::apply_plan(&seat, revision, &plan).await
+            });
+        } else if protocol::has_work(&sharing) {
+            self.start(|state| &state.sends, wakeup, async move {
+                protocol::replicate_and_purge(&seat, &seat.replica.seat.progress).await
+            });
+        }
+    }
+
+    fn start(
+        self,
+        flag: fn(&GlobalLeaderState) -> &AtomicBool,
+        wakeup: &Arc<Notify>,
+        work: impl Future<Output = Result<(), ReplicationError>> + Send + 'static,
+    ) {
+        if flag(&self.replica.seat).swap(true, Ordering::AcqRel) {
+            return;
+        }
+        let wakeup = wakeup.clone();
+        tokio::spawn(async move {
+            let done = work.await;
+            flag(&self.replica.seat).store(false, Ordering::Release);
+            match done {
+                Ok(()) => wakeup.notify_one(),
+                Err(error) => {
+                    tracing::debug!(partition = %self.replica.number, %error, "other regions are served later")
+                }
+            }
+        });
+    }
+
+    fn table(&self) -> Result<&str, ReplicationError> {
+        let known = &self.replica.seat.table;
+        if let Some(name) = known.get() {
+            return Ok(name);
+        }
+        let read = self
+            .region
+            .catalog
+            .view()
+            .read::<PartitionRecord>(&self.replica.number.record_id());
+        let stored = read
+            .map_err(ReplicationError::unavailable)?
+            .ok_or(ReplicationError::Elsewhere)?;
+        Ok(known.get_or_init(|| stored.record.table_name))
+    }
+}
+
+impl LeaderReplica for GlobalPartitionLeader {
+    fn partition(&self) -> &Partition {
+        &self.replica.partition
+    }
+
+    fn leads(&self) -> bool {
+        self.replica.group.leadership().own
+    }
+
+    fn numbers_writes(&self) -> bool {
+        self.region.numbers_writes.load(Ordering::Relaxed)
+    }
+
+    fn now_ms(&self) -> u64 {
+        UnixMillis::now().0
+    }
+
+    fn jitter(&self, max: Duration) -> Duration {
+        max.mul_f64(rand::random())
+    }
+
+    fn changed(&self) -> impl Future<Output = ()> + Send {
+        self.replica
+            .group
+            .applied_beyond(self.replica.group.applied_index())
+    }
+
+    async fn confirm(&self) -> Result<(), ReplicationError> {
+        Ok(self.replica.confirmed(|| ()).await?)
+    }
+
+    async fn hold(&self, keys: &[ItemKey]) -> Result<KeyLatch, ReplicationError> {
+        let term = self.replica.leader_term().await?;
+        let latch = self.replica.latch(keys).await?;
+        self.replica.drain(keys).await?;
+        Ok(KeyLatch { term, latch })
+    }
+
+    async fn commit(
+        &self,
+        effect: GlobalTableEffect,
+        hold: Option<KeyLatch>,
+    ) -> Result<bool, ReplicationError> {
+        let effect = PartitionEffect::Share(effect);
+        let settled = match hold {
+            Some(hold) => {
+                self.replica
+                    .submit(hold.term, &effect.encode(), hold)?
+                    .wait()
+                    .await?
+                    .0
+            }
+            None => self.replica.command(&effect).await?,
+        };
+        Ok(settled == ProposalOutcome::Done)
+    }
+
+    async fn ask(
+        &self,
+        to: RegionalReplicaId,
+        ask: &ReplicationRequest,
+    ) -> Result<Reply, ReplicationError> {
+        self.region.ask(self.table()?, to, ask).await
+    }
+}
+
+impl From<ReplicationError> for ReplicaRefusal {
+    fn from(trouble: ReplicationError) -> ReplicaRefusal {
+        match trouble {
+            ReplicationError::Elsewhere => ReplicaRefusal::Elsewhere,
+            ReplicationError::Unavailable(why) => ReplicaRefusal::Unavailable(why),
+            ReplicationError::Unknown(why) => ReplicaRefusal::Unknown(why),
+        }
+    }
+}
+
+impl From<ReplicaRefusal> for ReplicationError {
+    fn from(refusal: ReplicaRefusal) -> ReplicationError {
+        match refusal {
+            ReplicaRefusal::NotLeader(_) => ReplicationError::unavailable("another replica leads"),
+            ReplicaRefusal::Elsewhere => ReplicationError::Elsewhere,
+            ReplicaRefusal::Invalid(why) | ReplicaRefusal::Unavailable(why) => {
+                ReplicationError::Unavailable(why)
+            }
+            ReplicaRefusal::Unknown(why) => ReplicationError::Unknown(why),
+        }
+    }
+}
